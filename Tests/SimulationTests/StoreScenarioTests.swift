@@ -32,6 +32,12 @@ struct StoreScenarioTests {
         hold(seed)
     }
 
+    /// A node is cut off before its first write, and stays away until deletes are purged.
+    @Test func writesOfAnUnknownNodeAreQuarantinedAndNotLost() {
+        let ledger = StoreScenario(seed: 178_298_541).run().ledger
+        #expect(ledger.violations.isEmpty && ledger.quarantined > 0)
+    }
+
     /// Checks that the runs contain acknowledged, purged and quarantined writes.
     @Test func runsContainPurgesAndQuarantines() {
         let ledgers = ([84, 110] as [UInt64]).map { StoreScenario(seed: $0).run().ledger }

@@ -61,6 +61,13 @@ extension GossipSimulation {
         }
     }
 
+    /// Whether some running node has had no write of this node, and does not count it: no tombstone waits for it there.
+    func isNewcomer(_ index: Int) -> Bool {
+        up.compactMap { nodes[$0].store?.disk }.contains { disk in
+            disk.vector[name(index)] == .zero && !disk.image.members.contains { $0.name == name(index) }
+        }
+    }
+
     /// From now on entries may be quarantined.
     package mutating func expectQuarantine() { stores?.ledger.expectsQuarantine = true }
 

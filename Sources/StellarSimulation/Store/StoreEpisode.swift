@@ -134,7 +134,7 @@ package enum StoreEpisode: Sendable, Hashable {
         clients.run(for: .seconds(2), &simulation, &random)
         simulation.run(for: bounds.noticed)
         let isLong = hours * 3600 >= Int(clients.configuration.lostMemberLimit.components.seconds)
-        if isLong || areForgotten { simulation.expectQuarantine() }
+        if isLong || areForgotten || nodes.contains(where: simulation.isNewcomer) { simulation.expectQuarantine() }
         if areForgotten {
             for node in simulation.up { for goner in nodes { simulation.forget(goner, at: node) } }
         }
