@@ -173,6 +173,9 @@ struct HealingTests {
                 try await nodes["n1"].apps.scale("demo", to: 1) { _ in }
             }
             #expect(error?.message.contains("one replica on each node") == true)
+            // The second step of a scale that began before the create.
+            let (record, input) = (try desired(nodes), PlacementInput(nodes: [Node(id: "n1")]))
+            #expect(throws: AppError.self) { try AppCoordinator.scale(record, "web", to: 5, input: input) }
         }
     }
 

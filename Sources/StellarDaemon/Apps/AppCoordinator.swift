@@ -339,6 +339,8 @@ struct AppCoordinator: Sendable {
         to replicas: Int,
         input: PlacementInput
     ) throws -> DesiredApp {
+        // Another command may have made it global since this one began.
+        if let found = previous.app.service(named: service) { _ = try scalable(found, of: previous) }
         var desired = previous
         desired.setReplicas(of: service, to: replicas)
         desired.app = try desired.app.validated()

@@ -139,7 +139,8 @@ extension ClusterSimulation {
             ]
         }
         let desired = record.value.flatMap { try? DesiredApp(encoded: $0) }
-        guard commands.contains(where: { $0.explains(desired, version) }) else {
+        guard commands.contains(where: { $0.explains(desired, version) }), desired.map({ ledger.gave($0.app) }) ?? true
+        else {
             let content = desired?.app.services.map { "\($0.name) x \($0.replicas) of \($0.image)" } ?? ["deleted"]
             let detail = "\(app): \(version.short), \(content)\(ledger.history(of: app))"
             return [Violation(rule: .foreign, time: time, detail: detail)]

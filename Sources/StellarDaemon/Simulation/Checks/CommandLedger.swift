@@ -170,6 +170,20 @@ struct CommandLedger {
         }
     }
 
+    /// Whether commands gave each service its image and its number of replicas. A rollback can combine those of two.
+    func gave(_ app: App) -> Bool {
+        let kinds = commands.filter { $0.app == app.name }.map(\.kind)
+        let created = kinds.flatMap { kind -> [Shape] in
+            if case .create(let app) = kind { app.services.map(Shape.init) } else { [] }
+        }
+        return app.services.map(Shape.init).allSatisfy { shape in
+            let own = created.filter { $0.name == shape.name }
+            let isScaled = kinds.contains { if case .scale(shape.name, shape.replicas) = $0 { true } else { false } }
+            return own.contains { $0.image == shape.image }
+                && (isScaled || own.contains { $0.replicas == shape.replicas })
+        }
+    }
+
     var acknowledged: Int { commands.count { $0.version != nil } }
     var interrupted: Int { commands.count { if case .unknown = $0.outcome { true } else { false } } }
     var gone: Int { commands.count(where: \.isGone) }
