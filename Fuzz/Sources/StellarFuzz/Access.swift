@@ -1,5 +1,8 @@
+import Logging
+
 @testable import StellarAPI
 @testable import StellarDaemon
+@testable import StellarGossip
 @testable import StellarRPC
 
 /// The authority of all inputs: a new one takes longer than an input.
@@ -10,7 +13,7 @@ private let authority = try? CertificateAuthority.make(name: "fuzz")
     guard let first = input.first else { return }
     let bytes = Array(input.dropFirst())
     let text = String(decoding: bytes, as: UTF8.self)
-    switch first % 6 {
+    switch first % 9 {
     case 0:
         guard let token = try? JoinToken(text) else { return }
         require((try? JoinToken(token.text)) == token, "a token survives its text")
@@ -30,10 +33,53 @@ private let authority = try? CertificateAuthority.make(name: "fuzz")
     case 4:
         guard let login = LoginFile(text) else { return }
         require(!login.addresses.isEmpty, "a login has an address")
+    case 6: fuzzAdmission(bytes)
+    case 7: fuzzAuthorizer(text)
+    case 8: fuzzProof(bytes)
     default:
         guard let method = RPCMethod(path: text) else { return }
         // Only methods of admission are for strangers.
         let isOpen = MethodAccess.needed(for: method) == .everyone
         require(!isOpen || method.path.hasPrefix("/stellar.services.access.v1.Access/"), "others need a role")
     }
+}
+
+private let publicKey = (try? KeyPair().publicKey) ?? []
+
+private func fuzzAdmission(_ bytes: [UInt8]) {
+    guard let authority, let hello = try? AccessJoinRequest.Hello(serializedBytes: bytes),
+        (try? Admissions.validate(hello)) != nil
+    else { return }
+    require((try? JoinToken(hello.token))?.isFor(authority) != true, "nobody guesses a token")
+    let owner = AccessIdentity(cluster: "c", role: .node, name: hello.name)
+    let made = (try? authority.issue(owner, publicKey: Array(hello.publicKey), expiry: 1)).flatMap(
+        Certificate.init(pem:)
+    )
+    require(made?.uris.compactMap(AccessIdentity.init) == [owner], "an admitted host has its own name and no other")
+}
+
+/// A method and the name in a certificate, a line each.
+private func fuzzAuthorizer(_ text: String) {
+    let lines = text.split(separator: "\n").map(String.init)
+    guard lines.count == 2, let method = RPCMethod(path: lines[0]) else { return }
+    let certificate = RPCPeerCertificate(
+        subject: "",
+        commonName: nil,
+        alternativeNames: [.uri(lines[1])],
+        fingerprint: ""
+    )
+    let caller = Caller.tls(.init(client: "", server: ""), certificate: certificate)
+    var members = MembersOnly(cluster: "c", logger: Logger(label: "fuzz"))
+    guard (try? members.authorize(caller, calling: method)) != nil, MethodAccess.needed(for: method) != .everyone else {
+        return
+    }
+    let needed = method.path.hasPrefix("/io.stellar.peer") ? "stellar://c/node/" : "stellar://c/"
+    require(lines[1].utf8.starts(with: needed.utf8), "a caller is of the cluster, and only nodes call as nodes")
+    members.isRevoked = { _, _ in true }
+    require((try? members.authorize(caller, calling: method)) == nil, "a revoked certificate gets nothing")
+}
+
+private func fuzzProof(_ metadata: [UInt8]) {
+    let claim = Alive(node: "a", incarnation: 1, address: .wildcard, port: 1, metadata: metadata, versions: nil)
+    require(!KeyProof.accepts(claim, keys: [publicKey]), "nobody guesses a proof")
 }

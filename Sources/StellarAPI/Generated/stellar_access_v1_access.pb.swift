@@ -433,10 +433,13 @@ public nonisolated struct AccessCredential: Sendable {
 
   public var createdBy: String = String()
 
-  /// SHA-256 of the certificate, in hexadecimal.
+  /// SHA-256 of public_key, or else of the certificate, in hexadecimal.
   public var fingerprint: String = String()
 
   public var apps: [String] = []
+
+  /// Of a node: a SubjectPublicKeyInfo in DER.
+  public var publicKey: Data = Data()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1232,7 +1235,7 @@ nonisolated extension AccessRevokeTokenRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Credential"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}created\0\u{1}expiry\0\u{3}created_by\0\u{1}fingerprint\0\u{1}apps\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}created\0\u{1}expiry\0\u{3}created_by\0\u{1}fingerprint\0\u{1}apps\0\u{3}public_key\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1247,6 +1250,7 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 5: try { try decoder.decodeSingularStringField(value: &self.createdBy) }()
       case 6: try { try decoder.decodeSingularStringField(value: &self.fingerprint) }()
       case 7: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
+      case 8: try { try decoder.decodeSingularBytesField(value: &self.publicKey) }()
       default: break
       }
     }
@@ -1278,6 +1282,9 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.apps.isEmpty {
       try visitor.visitRepeatedStringField(value: self.apps, fieldNumber: 7)
     }
+    if !self.publicKey.isEmpty {
+      try visitor.visitSingularBytesField(value: self.publicKey, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1289,6 +1296,7 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.createdBy != rhs.createdBy {return false}
     if lhs.fingerprint != rhs.fingerprint {return false}
     if lhs.apps != rhs.apps {return false}
+    if lhs.publicKey != rhs.publicKey {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

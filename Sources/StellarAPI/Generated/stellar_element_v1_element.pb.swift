@@ -10,6 +10,11 @@
 
 /// The facts that a node gossips about itself, as its metadata: at most 512 bytes.
 
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
 public import SwiftProtobuf
 
 // If the compiler emits an error on this type, it is because this file
@@ -39,6 +44,9 @@ public nonisolated struct ElementPeer: Sendable {
   /// It cannot run containers, and cannot write that into the store: its disk is full.
   public var unfit: Bool = false
 
+  /// In a secured cluster, and always last: the signature of the node's key over its name, its host, and the bytes before.
+  public var proof: Data = Data()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -50,7 +58,7 @@ fileprivate nonisolated let _protobuf_package = "io.stellar.element.v1"
 
 nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Peer"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}address\0\u{1}labels\0\u{2}a\u{1}unfit\0\u{1}proof\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -62,6 +70,7 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
       case 2: try { try decoder.decodeSingularStringField(value: &self.address) }()
       case 3: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
       case 100: try { try decoder.decodeSingularBoolField(value: &self.unfit) }()
+      case 101: try { try decoder.decodeSingularBytesField(value: &self.proof) }()
       default: break
       }
     }
@@ -80,6 +89,9 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
     if self.unfit != false {
       try visitor.visitSingularBoolField(value: self.unfit, fieldNumber: 100)
     }
+    if !self.proof.isEmpty {
+      try visitor.visitSingularBytesField(value: self.proof, fieldNumber: 101)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -88,6 +100,7 @@ nonisolated extension ElementPeer: SwiftProtobuf.Message, SwiftProtobuf._Message
     if lhs.address != rhs.address {return false}
     if lhs.labels != rhs.labels {return false}
     if lhs.unfit != rhs.unfit {return false}
+    if lhs.proof != rhs.proof {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

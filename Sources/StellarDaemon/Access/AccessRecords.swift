@@ -1,3 +1,4 @@
+import FoundationEssentials
 import StellarAPI
 import StellarRPC
 import StellarStore
@@ -44,6 +45,12 @@ struct AccessRecords: Sendable {
     /// Nodes, people and programs, by name.
     func allCredentials() -> [AccessCredential] { values(Self.credentials) }
 
+    /// The keys that a node may have: one, and two while a new disk takes the place of a lost one.
+    func publicKeys(of node: String) -> [[UInt8]] {
+        let found: [AccessCredential] = values("\(Self.credentials)\(AccessRole.node.rawValue)/\(node)/")
+        return found.filter { $0.name == node && !$0.publicKey.isEmpty }.map { Array($0.publicKey) }
+    }
+
     func add(_ credential: AccessCredential) async throws {
         try await write(Self.key(of: credential), credential)
     }
@@ -62,7 +69,7 @@ struct AccessRecords: Sendable {
         ])
     }
 
-    /// - Parameter fingerprint: SHA-256 of a certificate, in hexadecimal.
+    /// - Parameter fingerprint: SHA-256 of a certificate or of a node's key, in hexadecimal.
     func isRevoked(_ fingerprint: String) -> Bool {
         store.value(StoreBucket.access, Self.revoked + fingerprint) != nil
     }
@@ -71,9 +78,10 @@ struct AccessRecords: Sendable {
     ///
     /// Its holder can write the same signature in other bytes (ECDSA's `s` and `n - s`), and so give it another fingerprint. Of a
     /// name that was ever revoked, only the listed certificates count.
-    func refuses(_ owner: AccessIdentity, fingerprint: String) -> Bool {
+    func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+        let fingerprint = certificate.fingerprint
         if isRevoked(fingerprint) { return true }
-        if owner.role == .node { return isRemoved(owner.name) }
+        if owner.role == .node { return isRemoved(owner.name) || isRevoked(certificate.keyFingerprint) }
         let key = Self.key(
             of: .with { ($0.role, $0.name, $0.fingerprint) = (owner.role.rawValue, owner.name, fingerprint) }
         )

@@ -88,7 +88,12 @@ final class Admissions: Sendable {
         )
         try await records.setRemoved(hello.name, false)
         let own = AccessIdentity(cluster: identity.own.cluster, role: .node, name: hello.name)
-        let certificate = try authority.issue(own, publicKey: key)
+        let expiry = identity.clock.now.expiry
+        let certificate = try authority.issue(own, publicKey: key, expiry: expiry)
+        // Nodes that know another key of this name would refuse its gossip.
+        if !records.publicKeys(of: hello.name).isEmpty {
+            try await records.add(AccessCredential(node: hello.name, publicKey: key, expiry: expiry))
+        }
         let gossipKeys = await keys().map { Data($0.bytes) }
         try await responses.send(
             .with {
@@ -134,15 +139,7 @@ final class Admissions: Sendable {
                 guard case .hello(let hello)? = try await messages.next()?.step else {
                     throw AccessError(.invalidArgument, "the first message is a hello")
                 }
-                guard NodeName.isValid(hello.name) else {
-                    throw AccessError(.invalidArgument, "name is no name of a node")
-                }
-                // One that cannot have a certificate must not wait for a person.
-                do {
-                    _ = try PublicKey(Array(hello.publicKey))
-                } catch {
-                    throw AccessError(.invalidArgument, "public_key: \(error)")
-                }
+                try Self.validate(hello)
                 let own = AdmissionCode.nonce()
                 try await responses.send(.with { $0.nonce = Data(own) })
                 guard case .nonce(let nonce)? = try await messages.next()?.step,
@@ -158,6 +155,16 @@ final class Admissions: Sendable {
             defer { group.cancelAll() }
             guard let greeted = try await group.next() else { throw CancellationError() }
             return greeted
+        }
+    }
+
+    /// A host that cannot have a certificate must not wait for a person.
+    static func validate(_ hello: AccessJoinRequest.Hello) throws(AccessError) {
+        guard NodeName.isValid(hello.name) else { throw AccessError(.invalidArgument, "name is no name of a node") }
+        do {
+            _ = try PublicKey(Array(hello.publicKey))
+        } catch {
+            throw AccessError(.invalidArgument, "public_key: \(error)")
         }
     }
 

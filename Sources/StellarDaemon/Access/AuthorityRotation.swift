@@ -73,7 +73,6 @@ struct AuthorityRotation: Sendable {
         case .use:
             let both = CertificateAuthority(certificate: new.certificate + old.certificate, key: new.key)
             try identity.change(to: both, renews: true)
-            try await credentials.reportOwn(revokesEarlier: false)
         case .finish:
             try identity.change(to: new, renews: false)
             finished.wake()

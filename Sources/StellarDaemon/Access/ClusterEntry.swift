@@ -91,7 +91,9 @@ struct ClusterEntry: Sendable {
         let path = "\(directory).authority"
         try Disk.replace(path, with: authority.certificate, mode: 0o600)
         defer { unlink(path) }
-        let nodes = RPCTLSConfiguration.Client(trustRoots: .file(path), serverURI: AccessIdentity.scheme)
+        var nodes = RPCTLSConfiguration.Client(trustRoots: .file(path), serverURI: AccessIdentity.scheme)
+        // The clock of a new host may say anything. In the first second of 1970 all certificates of a cluster are valid.
+        nodes.clock = TLSClock { 1 }
         let key = try KeyPair()
         let (publicKey, privateKey) = (key.publicKey, key.pem)
         let admission = try await withClient(address, nodes, limit: nil) { client in

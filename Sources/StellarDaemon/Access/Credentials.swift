@@ -1,3 +1,4 @@
+import FoundationEssentials
 import StellarAPI
 import StellarRPC
 import SwiftProtobuf
@@ -87,25 +88,36 @@ struct Credentials: Sendable {
         for credential in found { try await records.revoke(credential) }
     }
 
-    /// Notes this node's own certificate, so that it can be revoked.
-    ///
-    /// - Parameter revokes: whether earlier ones of the name count no longer: their disk is lost.
-    func reportOwn(revokesEarlier revokes: Bool) async throws {
-        let own = try identity.fingerprint
-        let known = all(of: identity.own.name, areNodes: true)
-        for earlier in known where earlier.fingerprint != own {
-            if revokes { try await records.revoke(earlier) } else { try await records.remove(earlier) }
-        }
-        guard !known.contains(where: { $0.fingerprint == own }), !records.isRevoked(own) else { return }
-        try await records.add(
-            .with {
-                ($0.name, $0.role) = (identity.own.name, AccessRole.node.rawValue)
-                ($0.created.seconds, $0.fingerprint) = (WallClock.now(), own)
-            }
+    /// Notes this node's own key, so that it can be verified and revoked. Revokes other keys of the name: their disk is lost.
+    func reportOwn() async throws {
+        let own = AccessCredential(
+            node: identity.own.name,
+            publicKey: try identity.keyPair.publicKey,
+            expiry: identity.expiry
         )
+        // This is the lost disk.
+        guard !records.isRevoked(own.fingerprint) else { return }
+        let known = all(of: own.name, areNodes: true)
+        if !known.contains(where: { $0.fingerprint == own.fingerprint && $0.expiry == own.expiry }) {
+            try await records.add(own)
+        }
+        // An earlier release noted the certificate. It is revoked after its renewal.
+        let present = [own.fingerprint, try identity.fingerprint]
+        for earlier in known where !present.contains(earlier.fingerprint) { try await records.revoke(earlier) }
     }
 
     private func all(of name: String, areNodes: Bool) -> [AccessCredential] {
         records.allCredentials().filter { $0.name == name && ($0.role == AccessRole.node.rawValue) == areNodes }
+    }
+}
+
+extension AccessCredential {
+    /// A node is known by its key, so that a renewal escapes no revocation.
+    init(node: String, publicKey: [UInt8], expiry: Int64) {
+        self = .with {
+            ($0.name, $0.role) = (node, AccessRole.node.rawValue)
+            ($0.publicKey, $0.fingerprint) = (Data(publicKey), Digest.sha256(publicKey).hexadecimal)
+            ($0.created.seconds, $0.expiry.seconds) = (expiry - CertificateTime.lifetime, expiry)
+        }
     }
 }

@@ -3,6 +3,7 @@ import Logging
 import StellarAPI
 import StellarCore
 import StellarGossip
+import StellarRPC
 import StellarSystem
 
 /// Keeps the gossip keys of a secured cluster: a new one each week, and those that this node missed while it was disconnected.
@@ -18,6 +19,7 @@ struct GossipKeys: Sendable {
     private static let maximumCalls = 3
     private static let limit = Duration.seconds(3)
     private static let failure = "cannot change the gossip key"
+    private static let wrongDate = "cannot reach the other nodes; check this node's date"
 
     var cluster: ClusterOperations
     var records: AccessRecords
@@ -71,8 +73,9 @@ struct GossipKeys: Sendable {
     private func fetch() async {
         let isAlone = await isAlone()
         let peers = await cluster.gossip.peers().filter { isAlone || !$0.isReached && $0.node != nil }
+        if !isAlone { work.clear(Self.wrongDate) }
         for peer in peers.shuffled().prefix(isAlone ? Self.maximumCalls : 1) {
-            guard let response = try? await keys(of: peer) else { continue }
+            guard let response = await ask(peer) else { continue }
             let (keys, old) = (response.keys.compactMap { GossipKey(Array($0)) }, await cluster.keyring.keys)
             let changed = records.gossipKeyTime ?? 0
             // A change that people make by hand has no time.
@@ -88,6 +91,18 @@ struct GossipKeys: Sendable {
                 metadata: ["peer": "\(peer.address)"]
             )
             return
+        }
+    }
+
+    /// Most failures mean that the peer is down. Without gossip this node knows no other clock, so a wrong date needs a person.
+    private func ask(_ peer: JoinAddress) async -> PeerNodeGossipKeysResponse? {
+        do {
+            return try await keys(of: peer)
+        } catch {
+            if RPCError(of: error).tls?.code == .expired, await isAlone() {
+                await work.run(Self.wrongDate) { throw error }
+            }
+            return nil
         }
     }
 

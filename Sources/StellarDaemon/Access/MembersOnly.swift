@@ -12,7 +12,7 @@ import StellarSystem
 struct MembersOnly: RPCAuthorizer {
     /// The cluster's id.
     var cluster: String
-    var isRevoked: @Sendable (AccessIdentity, _ fingerprint: String) -> Bool = { _, _ in false }
+    var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool = { _, _ in false }
     /// Whether a container has the address that may do what root may.
     var isTrustedContainer: @Sendable (IPv4Address) -> Bool = { _ in false }
     /// Its users may do what root may; nil for none.
@@ -20,7 +20,7 @@ struct MembersOnly: RPCAuthorizer {
     var events: EventLog?
     var logger: Logger
 
-    func authorize(_ caller: Caller, calling method: RPCMethod) async throws {
+    func authorize(_ caller: Caller, calling method: RPCMethod) throws {
         guard case .role(let needed) = MethodAccess.needed(for: method) else { return }
         guard let role = role(of: caller) else {
             throw RPCError(
@@ -56,6 +56,6 @@ struct MembersOnly: RPCAuthorizer {
         guard let certificate = caller.certificate, let owner = caller.identity, owner.cluster == cluster else {
             return nil
         }
-        return isRevoked(owner, certificate.fingerprint) ? nil : owner
+        return isRevoked(owner, certificate) ? nil : owner
     }
 }

@@ -17,17 +17,31 @@ final class NodeGossip: GossipPort {
     private let node: GossipNode
     private let own: ClusterMember
     private let announced: NodeAnnouncement
+    private let metadata: @Sendable (NodeAnnouncement) throws -> [UInt8]
     private let isUnfit = Mutex(false)
     private let logger: Logger
     private let hasLeft = Mutex(false)
     private let leaving: AsyncStream<Void>
     private let leave: AsyncStream<Void>.Continuation
 
+    /// - Parameters:
+    ///   - encode: makes the metadata of this node at its host.
+    ///   - accepts: whether a claim about another node is its own.
     /// - Throws: ``StartError``.
-    init(_ configuration: DaemonConfiguration, keyring: Keyring?, metadata: [UInt8], logger: Logger) throws {
+    init(
+        _ configuration: DaemonConfiguration,
+        keyring: Keyring?,
+        announcement: NodeAnnouncement,
+        encode: @escaping @Sendable (NodeAnnouncement, WireAddress) throws -> [UInt8],
+        accepts: @escaping @Sendable (Alive) -> Bool,
+        logger: Logger
+    ) throws {
         (leaving, leave) = AsyncStream.makeStream()
         self.logger = logger
-        announced = NodeAnnouncement(metadata: metadata)
+        announced = announcement
+        var gossip = try configuration.gossip(keyring: keyring)
+        metadata = { [host = (gossip.advertise ?? gossip.bind).address] in try encode($0, host) }
+        (gossip.metadata, gossip.accepts) = (try metadata(announcement), accepts)
         own = ClusterMember(
             name: configuration.nodeID,
             address: configuration.advertiseAddress,
@@ -36,7 +50,7 @@ final class NodeGossip: GossipPort {
         )
         do {
             node = try GossipNode(
-                try configuration.gossip(keyring: keyring, metadata: metadata),
+                gossip,
                 store: KnownPeersFile(path: configuration.knownPeersPath),
                 eventLoopGroup: Self.thread,
                 logger: logger
@@ -129,7 +143,7 @@ final class NodeGossip: GossipPort {
         guard isUnfit.withLock({ exchange(&$0, with: new) }) != new else { return }
         var announcement = announced
         announcement.isUnfit = new
-        try? await node.updateMetadata(announcement.metadata().bytes)
+        try? await node.updateMetadata(metadata(announcement))
     }
 
     func doubt(_ name: String) async {
@@ -211,7 +225,7 @@ extension MemberStatus {
 
 extension DaemonConfiguration {
     /// - Throws: ``StartError``, for what ``validate()`` has let through.
-    fileprivate func gossip(keyring: Keyring?, metadata: [UInt8]) throws -> GossipNodeConfiguration {
+    fileprivate func gossip(keyring: Keyring?) throws -> GossipNodeConfiguration {
         var gossip = GossipNodeConfiguration(name: nodeID)
         guard let bind = GossipEndpoint(clusterAddress), let advertise = GossipEndpoint(advertiseAddress) else {
             throw StartError(
@@ -226,7 +240,7 @@ extension DaemonConfiguration {
             case .lan: .lan
             case .wan: .wan
             }
-        (gossip.label, gossip.keyring, gossip.metadata, gossip.peers) = (clusterName, keyring, metadata, peers)
+        (gossip.label, gossip.keyring, gossip.peers) = (clusterName, keyring, peers)
         return gossip
     }
 }

@@ -1,6 +1,5 @@
 import Glibc
 import Logging
-import ServiceLifecycle
 import StellarAPI
 import StellarCore
 import StellarGossip
@@ -26,7 +25,11 @@ enum AccessArea {
             }
             return nil
         }
-        if let known { return known }
+        if let known {
+            // Before its first call. ``AccessKeeper`` tries again, and reports a failure.
+            try? known.renewIfDue(now: known.clock.now, logger)
+            return known
+        }
         if access("\(configuration.dataDirectory)/stellar.db", F_OK) == 0 {
             if let prepared = try await prepared(configuration, logger) { return prepared }
             guard try await wasSecured(configuration, logger) else { return nil }
@@ -195,7 +198,7 @@ struct AccessControl: Sendable {
         }
         let members = MembersOnly(
             cluster: access.identity.own.cluster,
-            isRevoked: { access.records.refuses($0, fingerprint: $1) },
+            isRevoked: { access.records.refuses($0, $1) },
             isTrustedContainer: { address in
                 // Only subnets of nodes: the rest of their network may be other hosts'.
                 allowsContainers && cluster.store.subnetClaims.contains { $0.subnet.contains(address) }
@@ -208,67 +211,5 @@ struct AccessControl: Sendable {
         // Strangers do not come so far.
         permissions = Permissions(roles: { members.role(of: $0) ?? .view }, allowedMounts: configuration.allowedMounts)
         self.access = access
-    }
-}
-
-/// What a node of a secured cluster does about access while it runs.
-struct AccessKeeper: ServiceLifecycle.Service {
-    /// For how long a new cluster admits hosts of connected networks.
-    private static let firstWindow: Int64 = 3600
-    /// Between two attempts to store what others must know.
-    private static let period = Duration.seconds(15)
-
-    /// nil in an open cluster.
-    var parts: AccessParts?
-    var server: RPCServer
-
-    func run() async throws {
-        guard let parts else { return try await gracefulShutdown() }
-        await cancelWhenGracefulShutdown {
-            await withDiscardingTaskGroup { group in
-                group.addTask { await report(parts) }
-                group.addTask { await closeRevoked(parts.records) }
-                group.addTask { await closeOld(after: parts.rotated) }
-                group.addTask { await parts.gossipKeys.run() }
-            }
-        }
-    }
-
-    private func report(_ parts: AccessParts) async {
-        while !Task.isCancelled {
-            let isStored = await parts.work.run("cannot store this node's certificate") {
-                if parts.identity.isFounder {
-                    try await parts.records.setWindow(length: Self.firstWindow, now: WallClock.now())
-                    try await parts.records.setGossipKeyTime(WallClock.now())
-                }
-                // A node with a new disk gets to know the certificate of the old one first.
-                while !parts.records.store.hasSynced { try await Task.sleep(for: .seconds(1)) }
-                try await parts.credentials.reportOwn(revokesEarlier: true)
-            }
-            if isStored { return }
-            try? await Task.sleep(for: Self.period)
-        }
-    }
-
-    /// The call that changes the authority still returns on a connection of before.
-    private static let rotationRest = Duration.seconds(10)
-
-    /// A certificate is verified when a connection begins. After a change of the authority, clients have to show that they have one
-    /// of the new authority.
-    private func closeOld(after rotated: Alarm) async {
-        while !Task.isCancelled {
-            await rotated.wait()
-            guard (try? await Task.sleep(for: Self.rotationRest)) != nil else { return }
-            server.closeConnections { $0.certificate != nil }
-        }
-    }
-
-    /// Ends the calls of clients whose certificates are revoked.
-    private func closeRevoked(_ records: AccessRecords) async {
-        for await _ in records.changes() {
-            server.closeConnections { caller in
-                caller.identity.map { records.refuses($0, fingerprint: caller.certificate?.fingerprint ?? "") } ?? false
-            }
-        }
     }
 }

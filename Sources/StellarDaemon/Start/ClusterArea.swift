@@ -10,10 +10,11 @@ struct ClusterArea: Sendable {
     var keys: GossipKeySource.Found
     var keyringFile: KeyringFile
 
-    static func make(_ context: DaemonContext) throws -> ClusterArea {
+    static func make(_ context: DaemonContext, _ store: ReplicatedStore) throws -> ClusterArea {
+        context.identity?.clock.follow(store)
         let file = KeyringFile(path: context.configuration.keyringPath)
         let keys = try keys(context, file)
-        let gossip = try gossip(keys.keyring, context)
+        let gossip = try gossip(keys.keyring, context, AccessRecords(store: store))
         context.problems.register(.node) { await gossip.problems() }
         return ClusterArea(gossip: gossip, keys: keys, keyringFile: file)
     }
@@ -24,16 +25,21 @@ struct ClusterArea: Sendable {
         return found
     }
 
-    private static func gossip(_ keyring: Keyring?, _ context: DaemonContext) throws -> NodeGossip {
+    private static func gossip(
+        _ keyring: Keyring?,
+        _ context: DaemonContext,
+        _ records: AccessRecords
+    ) throws -> NodeGossip {
         let (configuration, logger) = (context.configuration, context.logger("gossip"))
         let announcement = NodeAnnouncement(
             address: configuration.announcedAddress,
             labels: Labels(configuration.nodeLabels)
         )
-        let (metadata, left) = try announcement.metadata()
+        let limit = WireLimits.metadata - (context.identity == nil ? 0 : KeyProof.maximumBytes)
+        let left = try announcement.metadata(limit: limit).left
         if !left.isEmpty {
             logger.warning(
-                "the labels do not fit into what gossip carries (512 bytes); other nodes do not see some of them",
+                "the labels do not fit into what gossip carries (\(limit) bytes); other nodes do not see some of them",
                 metadata: ["labels": "\(left.joined(separator: ","))"]
             )
         }
@@ -41,7 +47,15 @@ struct ClusterArea: Sendable {
         return try NodeGossip(
             configuration,
             keyring: keyring,
-            metadata: metadata,
+            announcement: announcement,
+            encode: { [identity = context.identity] announcement, host in
+                let metadata = try announcement.metadata(limit: limit).bytes
+                guard let identity else { return metadata }
+                return try KeyProof.append(to: metadata, of: configuration.nodeID, at: host, key: identity.keyPair)
+            },
+            accepts: { [isOpen = context.identity == nil] in
+                isOpen || KeyProof.accepts($0, keys: records.publicKeys(of: $0.node))
+            },
             logger: logger
         )
     }

@@ -19,8 +19,8 @@ struct DaemonParts: Sendable {
     var bus = MessageBus()
 
     static func make(_ context: DaemonContext) async throws -> DaemonParts {
-        let cluster = try ClusterArea.make(context)
         let disk = try await StoreArea.open(context)
+        let cluster = try ClusterArea.make(context, disk.store)
         let network = try await NetworkArea.make(context, disk, gossip: cluster.gossip)
         let operations = try cluster.operations(context, disk.store)
         let book = LiveAppBook(store: disk.store, logger: context.logger("apps"))

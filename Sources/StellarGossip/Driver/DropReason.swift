@@ -16,7 +16,7 @@ package enum DropReason: String, Sendable, Hashable, CaseIterable {
     case name
     /// The nodes have no common version of the protocol.
     case version
-    /// An alive message with an invalid address or an invalid range of versions.
+    /// An alive message with an invalid address, range of versions or proof of its key.
     case unsound
     /// Too many streams are open.
     case streamLimit
@@ -57,7 +57,7 @@ package enum DropReason: String, Sendable, Hashable, CaseIterable {
         case .name:
             "it has a node whose name is empty, over \(WireLimits.name) bytes, not UTF-8, or has control characters"
         case .version: "the nodes have no common version of the protocol"
-        case .unsound: "it has a node with an invalid address or an invalid range of versions"
+        case .unsound: "it has a node with an invalid address, range of versions or proof of its key"
         case .streamLimit: "too many streams are open"
         case .streamTimeout: "the stream exceeded its time-out"
         case .unexpected: "the stream brought a message that was not expected"

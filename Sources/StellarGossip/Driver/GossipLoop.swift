@@ -110,6 +110,7 @@ final class GossipLoop {
                 now: now,
                 using: &random
             )
+            machine?.accepts = configuration.accepts
         }
         drainEffects()
         return machine?.own.endpoint ?? sockets.bound

@@ -1,7 +1,7 @@
 import StellarSystem
 
 /// The name of a node, where it listens, and which peers it looks for.
-package struct GossipNodeConfiguration: Sendable, Hashable {
+package struct GossipNodeConfiguration: Sendable {
     /// Unique in the cluster: 1 to 255 bytes, without control characters.
     package var name: String
     /// Where datagrams and streams are received. The default is every IPv4 address of the host; `[::]` is every address
@@ -25,6 +25,8 @@ package struct GossipNodeConfiguration: Sendable, Hashable {
     package var compresses = true
     /// The application's metadata of this node, sent to all nodes. At most 512 bytes.
     package var metadata: [UInt8] = []
+    /// See ``MembershipMachine/accepts``.
+    package var accepts: (@Sendable (Alive) -> Bool)?
     /// The protocol versions that the node announces. The application's part has to suit all other nodes (Serf's is 2
     /// to 5): peers refuse a push/pull if it does not.
     package var versions = ProtocolVersions.ours

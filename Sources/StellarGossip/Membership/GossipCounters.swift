@@ -1,6 +1,6 @@
 /// Counters of a membership machine: dropped messages by reason, and events. They only grow.
 package struct GossipCounters: Sendable, Hashable {
-    /// Alive messages with an invalid range of versions or an invalid address.
+    /// Alive messages with an invalid range of versions or address, and those that the application refused.
     package var unsoundClaims = 0
     /// Suspect and dead messages about unknown nodes.
     package var unknownNodes = 0

@@ -10,7 +10,7 @@ extension MembershipMachine {
         var claim = claim
         // Version 1 of the protocol has no ports: its nodes all use the same one.
         if claim.port == 0 { claim.port = own.port }
-        guard !claim.node.isEmpty, claim.address.isOfOneHost, claim.versions?.isSound ?? true else {
+        guard !claim.node.isEmpty, claim.address.isOfOneHost, claim.versions?.isSound ?? true, isAccepted(claim) else {
             counters.unsoundClaims += 1
             return
         }
@@ -25,6 +25,13 @@ extension MembershipMachine {
             return
         }
         accept(claim, slot, now: now)
+    }
+
+    /// The check may cost a signature, and nearly every claim repeats what is known. This node refutes those about itself.
+    private func isAccepted(_ claim: Alive) -> Bool {
+        guard let accepts, claim.node != name else { return true }
+        let known = slotOfName[claim.node].map { self[$0].claim } ?? candidates[claim.node]?.claim
+        return known?.metadata == claim.metadata && known?.address == claim.address || accepts(claim)
     }
 
     /// Makes a node that answered a member.

@@ -32,6 +32,9 @@ package struct MembershipMachine: Sendable {
     let codecOverhead: Int
 
     package internal(set) var counters = GossipCounters()
+    /// The application's check of a new node, address or metadata (memberlist's `AliveDelegate`). A refused claim changes
+    /// nothing and is not passed on. nil accepts all.
+    package var accepts: (@Sendable (Alive) -> Bool)?
 
     /// The members by slot. A member keeps its slot until it is forgotten; nil is a free slot.
     var slots: [Member?] = []

@@ -1,4 +1,5 @@
 internal import COpenSSL
+internal import StellarPlatform
 
 /// A certificate that is being made, or that was read.
 package final class Certificate {
@@ -41,6 +42,15 @@ package final class Certificate {
 
     /// SHA-256 of the DER form.
     package var fingerprint: [UInt8] { RPCPeerCertificate.sha256(pointer) ?? [] }
+
+    /// A SubjectPublicKeyInfo in DER.
+    package var publicKey: [UInt8] { RPCPeerCertificate.publicKey(of: pointer) }
+
+    /// In seconds since 1970; 0 for an invalid date.
+    package var expiry: Int64 {
+        var parts = tm()
+        return ASN1_TIME_to_tm(X509_get0_notAfter(pointer), &parts) == 1 ? Int64(timegm(&parts)) : 0
+    }
 
     /// Adds an extension.
     ///

@@ -31,12 +31,21 @@ package final class KeyPair {
     }
 
     /// The public key as a SubjectPublicKeyInfo in DER.
-    package var publicKey: [UInt8] {
-        var bytes: UnsafeMutablePointer<UInt8>?
-        let count = i2d_PUBKEY(pointer, &bytes)
-        guard count > 0, let bytes else { return [] }
-        defer { CRYPTO_free(bytes, #file, #line) }
-        return Array(UnsafeBufferPointer(start: bytes, count: Int(count)))
+    package var publicKey: [UInt8] { MemoryBIO.bytes { i2d_PUBKEY_bio($0, pointer) } }
+
+    /// Two integers of 33 bytes in DER.
+    package static let maximumSignatureBytes = 72
+
+    /// ECDSA with SHA-256, in DER (RFC 3279, section 2.2.3).
+    package func signature(of message: [UInt8]) throws(CertificateError) -> [UInt8] {
+        var count = Self.maximumSignatureBytes
+        var signature = [UInt8](repeating: 0, count: count)
+        let context = EVP_MD_CTX_new()
+        defer { EVP_MD_CTX_free(context) }
+        guard let context, EVP_DigestSignInit(context, nil, EVP_sha256(), nil, pointer) == 1,
+            EVP_DigestSign(context, &signature, &count, message, message.count) == 1
+        else { throw CertificateError("OpenSSL cannot sign with this key") }
+        return Array(signature.prefix(count))
     }
 }
 
@@ -65,6 +74,17 @@ package final class PublicKey {
     }
 
     deinit { EVP_PKEY_free(pointer) }
+
+    /// Whether its private key made the signature.
+    package func verifies(_ signature: [UInt8], of message: [UInt8]) -> Bool {
+        guard let context = EVP_MD_CTX_new() else { return false }
+        defer {
+            EVP_MD_CTX_free(context)
+            ERR_clear_error()
+        }
+        return EVP_DigestVerifyInit(context, nil, EVP_sha256(), nil, pointer) == 1
+            && EVP_DigestVerify(context, signature, signature.count, message, message.count) == 1
+    }
 }
 
 /// Why a key or a certificate cannot be used or made.

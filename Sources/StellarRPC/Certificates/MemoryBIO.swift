@@ -15,10 +15,14 @@ final class MemoryBIO {
 
     /// What `write` writes.
     static func text<Result>(_ write: (OpaquePointer) -> Result) -> String {
-        guard let bio = MemoryBIO() else { return "" }
+        String(decoding: bytes(write), as: UTF8.self)
+    }
+
+    static func bytes<Result>(_ write: (OpaquePointer) -> Result) -> [UInt8] {
+        guard let bio = MemoryBIO() else { return [] }
         _ = write(bio.pointer)
         var bytes = [UInt8](repeating: 0, count: COpenSSL_BIO_pending(bio.pointer))
         let count = BIO_read(bio.pointer, &bytes, CInt(bytes.count))
-        return String(decoding: bytes.prefix(max(0, Int(count))), as: UTF8.self)
+        return Array(bytes.prefix(max(0, Int(count))))
     }
 }

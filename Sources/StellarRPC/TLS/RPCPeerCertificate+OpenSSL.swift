@@ -13,6 +13,12 @@ extension RPCPeerCertificate {
             alternativeNames: Self.alternativeNames(of: certificate),
             fingerprint: fingerprint.hexadecimal
         )
+        keyFingerprint = Digest.sha256(Self.publicKey(of: certificate)).hexadecimal
+    }
+
+    /// A SubjectPublicKeyInfo in DER.
+    static func publicKey(of certificate: OpaquePointer) -> [UInt8] {
+        MemoryBIO.bytes { i2d_X509_PUBKEY_bio($0, X509_get_X509_PUBKEY(certificate)) }
     }
 
     /// Of the DER form.

@@ -27,6 +27,9 @@ public struct RPCPeerCertificate: Sendable, Hashable {
     /// SHA-256 of the DER form, 64 lower-case hex digits, as `openssl x509 -fingerprint -sha256` computes it.
     public var fingerprint: String
 
+    /// The same of its public key (SubjectPublicKeyInfo), which a renewal keeps.
+    package var keyFingerprint = ""
+
     /// Its names that are URIs.
     public var uris: [String] {
         alternativeNames.compactMap { if case .uri(let text) = $0 { text } else { nil } }

@@ -58,6 +58,9 @@ public enum RPCTLSConfiguration {
         /// The time from the open connection to the end of the handshake.
         public var handshakeTimeout: Duration
 
+        /// nil: the host's.
+        package var clock: TLSClock?
+
         public init(
             trustRoots: TrustRoots = .system,
             serverName: String? = nil,
@@ -104,6 +107,9 @@ public enum RPCTLSConfiguration {
 
         /// The time from the accepted connection to the end of the handshake.
         public var handshakeTimeout: Duration
+
+        /// nil: the host's.
+        package var clock: TLSClock?
 
         public init(
             identity: Identity,

@@ -1,4 +1,5 @@
 internal import COpenSSL
+internal import StellarPlatform
 
 /// One `SSL_CTX`, which all connections of a client or server share. It is set up once from files; changed files make a new
 /// one.
@@ -138,6 +139,7 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
         guard let ssl = SSL_new(pointer) else {
             throw RPCTLSError(.configuration, "OpenSSL cannot make a connection: \(OpenSSLFailure.take().reason)")
         }
+        if let clock = role.clock { X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl), time_t(clamping: clock.now())) }
         switch role {
         case .server:
             SSL_set_accept_state(ssl)
@@ -181,6 +183,13 @@ enum TLSRole: Sendable, Hashable {
         switch self {
         case .client(let configuration): configuration.handshakeTimeout
         case .server(let configuration): configuration.handshakeTimeout
+        }
+    }
+
+    var clock: TLSClock? {
+        switch self {
+        case .client(let configuration): configuration.clock
+        case .server(let configuration): configuration.clock
         }
     }
 

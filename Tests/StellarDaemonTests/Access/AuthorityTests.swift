@@ -1,5 +1,7 @@
+import Logging
 import NIOCore
 import StellarAPI
+import StellarGossip
 import StellarRPC
 import StellarTestKit
 import Testing
@@ -34,11 +36,11 @@ import Testing
         let authority = try CertificateAuthority.make(cluster: "c1")
         let owner = AccessIdentity(cluster: "c1", role: .node, name: "a")
         let good = try KeyPair().publicKey
-        #expect(try Certificate(pem: authority.issue(owner, publicKey: good))?.uris == [owner.uri])
+        #expect(try Certificate(pem: authority.issue(owner, publicKey: good, expiry: 1))?.uris == [owner.uri])
         let cut = Array(good.dropLast())
         let large = good + [UInt8](repeating: 0, count: 100_000)
         for bad in [[], [0], cut, large, [UInt8](repeating: 0x30, count: 91)] {
-            #expect(throws: CertificateError.self) { try authority.issue(owner, publicKey: bad) }
+            #expect(throws: CertificateError.self) { try authority.issue(owner, publicKey: bad, expiry: 1) }
         }
     }
 
@@ -51,7 +53,8 @@ import Testing
             let other = try NodeIdentity.save(
                 certificate: try authority.issue(
                     AccessIdentity(cluster: one.own.cluster, role: .node, name: "b"),
-                    publicKey: key.publicKey
+                    publicKey: key.publicKey,
+                    expiry: one.expiry
                 ),
                 key: key.pem,
                 authority,
@@ -80,7 +83,56 @@ import Testing
             #expect(try await call(other, as: "a") == "node b")
             await #expect(throws: RPCError.self) { try await call(other, as: "b") }
             await #expect(throws: RPCError.self) { try await call(stranger, as: "a") }
+            // Both clocks of a cluster were in 1970.
+            let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
+            try other.renewIfDue(now: CertificateTime(own: 0, offsets: [.zero]), logger)
+            await #expect(throws: RPCError.self) { try await call(other, as: "a") }
+            try other.renewIfDue(now: other.clock.now, logger)
+            #expect(try await call(other, as: "a") == "node b")
             await server.shutdown(grace: .zero)
+        }
+    }
+
+    @Test func aCertificateIsRenewedAtTwoThirdsByTheClocksOfMostNodes() {
+        func isDue(day: Int64, others: [Int64] = []) -> Bool {
+            CertificateTime(own: day * 86_400, offsets: others.map { .seconds(($0 - day) * 86_400) }).isDue(
+                130 * 86_400
+            )
+        }
+        #expect(!isDue(day: 100) && !isDue(day: 119) && isDue(day: 120) && isDue(day: 500))
+        #expect(!isDue(day: 900, others: [100, 100]) && isDue(day: 0, others: [120]))
+        // It ends too late, or this clock is wrong.
+        #expect(!isDue(day: 0) && isDue(day: 0, others: [0]))
+    }
+
+    @Test func aProofHoldsForOneNameHostAndMetadata() throws {
+        let (key, host) = (try KeyPair(), try #require(WireAddress(text: "10.0.0.1")))
+        let announcement = NodeAnnouncement(address: "10.0.0.1:9000")
+        let plain = try announcement.metadata().bytes
+        let signed = try KeyProof.append(to: plain, of: "a", at: host, key: key)
+        #expect(
+            NodeAnnouncement(metadata: signed) == announcement && signed.count <= plain.count + KeyProof.maximumBytes
+        )
+        func accepts(_ metadata: [UInt8], _ name: String = "a", at text: String = "10.0.0.1") -> Bool {
+            let claim = Alive(
+                node: name,
+                incarnation: 1,
+                address: WireAddress(text: text) ?? host,
+                port: 1,
+                metadata: metadata,
+                versions: nil
+            )
+            return KeyProof.accepts(claim, keys: [key.publicKey])
+        }
+        #expect(accepts(signed) && accepts(signed, at: "::ffff:10.0.0.1"))
+        #expect(
+            !accepts(plain) && !accepts(signed + plain) && !accepts(signed, "b") && !accepts(signed, at: "10.0.0.2")
+        )
+        #expect(!accepts(try KeyProof.append(to: plain, of: "a", at: host, key: KeyPair())))
+        for index in signed.indices {
+            var changed = signed
+            changed[index] ^= 1
+            #expect(!accepts(changed) && !accepts(Array(signed.prefix(index))))
         }
     }
 }

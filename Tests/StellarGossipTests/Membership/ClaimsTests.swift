@@ -240,4 +240,15 @@ struct ClaimsTests {
         alone.machine.leave(now: alone.now)
         #expect(Bench.names(alone.events()).contains("leave sent"))
     }
+
+    @Test func aClaimThatTheApplicationRefusesChangesNothing() {
+        var bench = Bench()
+        bench.receive(Bench.alive("b", 1))
+        bench.machine.accepts = { _ in false }
+        #expect(bench.receive(Bench.alive("c", 1)).isEmpty)
+        #expect(bench.receive(Bench.alive("b", 9, metadata: [1])).isEmpty)
+        // A refutation says nothing new, and needs no check.
+        bench.receive(Bench.alive("b", 2))
+        #expect(bench.machine.member(named: "b")?.incarnation == 2 && bench.machine.counters.unsoundClaims == 2)
+    }
 }

@@ -1,0 +1,77 @@
+import Logging
+import ServiceLifecycle
+import StellarRPC
+import StellarSystem
+
+/// What a node of a secured cluster does about access while it runs.
+struct AccessKeeper: ServiceLifecycle.Service {
+    /// For how long a new cluster admits hosts of connected networks.
+    private static let firstWindow: Int64 = 3600
+    /// A clock can jump past the end of the certificate at any time.
+    private static let period = Duration.seconds(5)
+
+    /// nil in an open cluster.
+    var parts: AccessParts?
+    var server: RPCServer
+
+    func run() async throws {
+        guard let parts else { return try await gracefulShutdown() }
+        await cancelWhenGracefulShutdown {
+            await withDiscardingTaskGroup { group in
+                group.addTask { await recordFounding(parts) }
+                group.addTask { await keepCertificate(parts) }
+                group.addTask { await closeRevoked(parts.records) }
+                group.addTask { await closeOld(after: parts.rotated) }
+                group.addTask { await parts.gossipKeys.run() }
+            }
+        }
+    }
+
+    private func recordFounding(_ parts: AccessParts) async {
+        while parts.identity.isFounder, !Task.isCancelled {
+            let isStored = await parts.work.run("cannot open the admission window") {
+                try await parts.records.setWindow(length: Self.firstWindow, now: WallClock.now())
+                try await parts.records.setGossipKeyTime(WallClock.now())
+            }
+            if isStored { return }
+            try? await Task.sleep(for: Self.period)
+        }
+    }
+
+    private func keepCertificate(_ parts: AccessParts) async {
+        let (identity, store) = (parts.identity, parts.records.store)
+        var reported: Int64?
+        repeat {
+            await parts.work.run("cannot renew this node's certificate") {
+                try identity.renewIfDue(now: identity.clock.now, parts.gossipKeys.logger)
+            }
+            let expiry = identity.expiry
+            // A node with a new disk gets to know the key of the old one first.
+            guard expiry != reported, store.hasSynced else { continue }
+            if await parts.work.run("cannot store this node's key", parts.credentials.reportOwn) { reported = expiry }
+        } while (try? await Task.sleep(for: reported == nil ? .seconds(1) : Self.period)) != nil
+    }
+
+    /// The call that changes the authority still returns on a connection of before.
+    private static let rotationRest = Duration.seconds(10)
+
+    /// A certificate is verified when a connection begins. After a change of the authority, clients have to show that they have one
+    /// of the new authority.
+    private func closeOld(after rotated: Alarm) async {
+        while !Task.isCancelled {
+            await rotated.wait()
+            guard (try? await Task.sleep(for: Self.rotationRest)) != nil else { return }
+            server.closeConnections { $0.certificate != nil }
+        }
+    }
+
+    /// Ends the calls of clients whose certificates are revoked.
+    private func closeRevoked(_ records: AccessRecords) async {
+        for await _ in records.changes() {
+            server.closeConnections { caller in
+                guard let owner = caller.identity, let certificate = caller.certificate else { return false }
+                return records.refuses(owner, certificate)
+            }
+        }
+    }
+}

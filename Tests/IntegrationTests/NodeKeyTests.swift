@@ -1,0 +1,141 @@
+import StellarTestKit
+import Testing
+
+/// What a node's key and certificate prove, with built daemons.
+@Suite(.requires(.root, .netns), .timeLimit(.minutes(10)))
+struct NodeKeyTests {
+    private static let year = Duration.seconds(365 * 86_400)
+
+    /// Waits until each node reaches the API of each other one.
+    private func call(_ nodes: [StellarCluster.Node]) async throws {
+        for node in nodes {
+            try await eventually("\(node.name) calls all nodes") {
+                try await node.run("cluster", "keys", "list").output.contains("\(nodes.count) of \(nodes.count)")
+                    ? true : nil
+            }
+        }
+    }
+
+    @Test func nodesThatWereOffForAYearRenewTheirCertificates() async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (first, second) = (cluster.nodes[0], cluster.nodes[1])
+            for node in cluster.nodes { try await node.shiftClock(by: .zero) }
+            try await cluster.form()
+            for (days, status) in [(29, 0), (31, 1)] {
+                let check = ["x509", "-in", "\(second.dataDirectory)/pki/node.pem", "-checkend", "\(days * 86_400)"]
+                #expect(try await ChildProcess.run("openssl", check).status == Int32(status))
+            }
+            await second.stop()
+            for node in cluster.nodes { try await node.shiftClock(by: Self.year) }
+            try await eventually("the other node goes on") {
+                first.logs("changed the gossip key") && first.logs("certificate had expired") ? true : nil
+            }
+            // It has missed the gossip key, so it cannot learn the date.
+            try await second.shiftClock(by: .zero)
+            try await second.start()
+            try await eventually("it names the cause") { second.logs("check this node's date") ? true : nil }
+            await second.stop()
+            try await second.shiftClock(by: Self.year)
+            try await second.start()
+            #expect(second.logs("certificate had expired"))
+            try await call(cluster.nodes)
+        }
+    }
+
+    @Test func nodesWithClocksThatAreYearsApartCallEachOther() async throws {
+        try await StellarCluster.with(3) { cluster in
+            try await cluster.nodes[1].shiftClock(by: Self.year * 3)
+            try await cluster.nodes[2].shiftClock(by: Self.year * -3)
+            try await cluster.form()
+            try await call(cluster.nodes)
+        }
+    }
+
+    @Test func aHostBehindNATIsAdmitted() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (first, router, host) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            try await host.move(to: "192.168.7.2")
+            let rules = """
+                ip address add 192.168.7.1/24 dev eth0
+                echo 1 > /proc/sys/net/ipv4/ip_forward
+                iptables -t nat -A POSTROUTING -s \(host.address) -j SNAT --to \(router.address)
+                iptables -t nat -A PREROUTING -d \(router.address) -j DNAT --to \(host.address)
+                """
+            try #require(await router.inside("sh", "-ec", rules).status == 0)
+            _ = try await host.inside("ip", "route", "add", "default", "via", "192.168.7.1")
+            try await first.start()
+            let token = try await first.sctl("cluster", "token", "create")
+            host.flags = ["--peer", first.address, "--advertise-addr", router.address, "--join", token]
+            try await host.start()
+            #expect(first.logs("admitted a node", router.address))
+            try await call([first, host])
+        }
+    }
+
+    @Test func theGossipKeyAloneTakesNoName() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (first, second, thief) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            first.flags = ["--gossip-key", String(repeating: "1c", count: 32)]
+            second.flags = ["--peer", first.address]
+            for node in [first, second] { try await node.start() }
+            try await eventually("its key is known") {
+                try await first.sctl("cluster", "access", "list").contains(second.name) ? true : nil
+            }
+            await second.stop()
+            thief.flags = first.flags + second.flags + ["--insecure", "--node-name", second.name]
+            try await thief.start()
+            try await eventually("the claim is dropped") { first.logs("proof of its key") ? true : nil }
+            #expect(try await first.listed().count { $0.node.status == "alive" } == 1)
+            await thief.stop()
+            // An admitted host takes the name with a new key.
+            TemporaryDirectory.remove(second.dataDirectory)
+            try await second.start()
+            try await call([first, second])
+        }
+    }
+
+    /// Prints the datagrams of gossip that a host receives.
+    private static let record = """
+        import socket
+        tap = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
+        for _ in range(2000):
+            packet = tap.recv(2000)
+            if int.from_bytes(packet[22:24]) == 7946: print(packet[28:].hex(), flush=True)
+        """
+    /// Sends them in reverse order, and then with one bit changed.
+    private static let replay = """
+        import socket, sys, time
+        out = socket.socket(type=socket.SOCK_DGRAM)
+        old = [bytes.fromhex(line) for line in open(sys.argv[1])]
+        assert len(old) > 3
+        for packet in old[::-1] + [p[:-1] + bytes([p[-1] ^ 1]) for p in old]:
+            out.sendto(packet, (sys.argv[2], 7946))
+            time.sleep(0.005)
+        """
+
+    @Test func replayedAndForgedGossipChangesNothing() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            let file = "\(cluster.directory)/recorded"
+            let tap = try BackgroundProcess("nsenter", [first.wrapper[1], "python3", "-c", Self.record], log: file)
+            defer { tap.kill() }
+            try await cluster.form()
+            // The recording has a write that is deleted, the leave of a live node, and the arrival of one that is gone.
+            try await second.write("old", "value")
+            try await cluster.agree(on: ["old": ["value"]])
+            await second.stop()
+            try await second.start()
+            try await cluster.seeEachOther()
+            try await first.write("old", nil)
+            await third.stop()
+            try await first.sees([(third, "left")])
+            tap.kill()
+            let before = first.logged().count
+            try #require(await third.inside("python3", "-c", Self.replay, file, first.address).status == 0)
+            try await eventually("forged ones are dropped") { first.logs("dropped", third.address) ? true : nil }
+            #expect(try await first.listed().map(\.node.status) == ["alive", "alive", "left"])
+            #expect(try await first.records().isEmpty)
+            #expect(!first.logged().dropFirst(before).contains("left"))
+        }
+    }
+}
