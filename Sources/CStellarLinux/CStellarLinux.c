@@ -34,6 +34,8 @@ static const size_t stack_bytes = 256 * 1024;
 struct job {
     int (*body)(struct job *);
     const char *path, *options;
+    void (*call)(void *);
+    void *argument;
     int domain, type, protocol;
     int result;
 };
@@ -128,16 +130,16 @@ int CStellar_userns_create(const char *user_path, const char *net_path, const ch
     return result;
 }
 
-static int enter(const char *path) {
+static int enter(const char *path, int kind) {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) return -errno;
-    int result = setns(fd, CLONE_NEWNET) < 0 ? -errno : 0;
+    int result = setns(fd, kind) < 0 ? -errno : 0;
     close(fd);
     return result;
 }
 
 static int socket_body(struct job *job) {
-    int result = enter(job->path);
+    int result = enter(job->path, CLONE_NEWNET);
     if (result < 0) return result;
     int fd = socket(job->domain, job->type | SOCK_CLOEXEC, job->protocol);
     return fd < 0 ? -errno : fd;
@@ -145,6 +147,19 @@ static int socket_body(struct job *job) {
 
 int CStellar_netns_socket(const char *path, int domain, int type, int protocol) {
     struct job job = {.body = socket_body, .path = path, .domain = domain, .type = type, .protocol = protocol};
+    return on_thread(&job);
+}
+
+static int mounts_body(struct job *job) {
+    // Threads share their root directory, and setns(2) changes it.
+    if (unshare(CLONE_FS) < 0) return -errno;
+    int result = enter(job->path, CLONE_NEWNS);
+    if (result == 0) job->call(job->argument);
+    return result;
+}
+
+int CStellar_with_mounts(const char *path, void (*call)(void *), void *argument) {
+    struct job job = {.body = mounts_body, .path = path, .call = call, .argument = argument};
     return on_thread(&job);
 }
 

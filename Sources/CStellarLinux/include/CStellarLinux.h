@@ -30,6 +30,9 @@ int CStellar_netns_create(const char *path);
 /// stays in the namespace where it was made.
 int CStellar_netns_socket(const char *path, int domain, int type, int protocol);
 
+/// Calls a function inside the mount namespace at `path`.
+int CStellar_with_mounts(const char *path, void (*call)(void *), void *argument);
+
 /// Makes a user namespace with `map` as its uid_map and gid_map, and a network namespace that it owns, and binds them onto two existing
 /// files, in this order. 0 or -errno.
 int CStellar_userns_create(const char *user_path, const char *net_path, const char *map);

@@ -41,7 +41,7 @@ enum Confinement {
         setenv(mark, "1", 1)
         var arguments = CommandLine.arguments.map { strdup($0) as UnsafeMutablePointer<CChar>? } + [nil]
         let refused = SystemCallBan.install(bannedCalls)
-        let kept = Capability.keep(capabilities)
+        let kept = Capability.keep(capabilities + (HostMounts.areSeparate ? [.sysChroot] : []))
         for (what, number) in [("system calls", refused), ("capabilities", kept)] where number != 0 {
             let reason = String(cString: strerror(number))
             logger.warning("the daemon keeps \(what) that it does not need", metadata: ["reason": "\(reason)"])

@@ -1,5 +1,6 @@
 import CStellarLinux
 import Glibc
+import StellarSystem
 
 /// Network namespaces kept alive by a bind mount on a file, as `ip netns` and CNI keep them (network_namespaces(7)).
 ///
@@ -28,8 +29,12 @@ package enum NetworkNamespace {
     /// makes the directory a shared mount of its own.
     static func prepareDirectoryNow(_ directory: String) throws {
         try FileSystem.makeDirectories(directory)
-        let mounts = MountTable.parse(try FileSystem.read("/proc/self/mountinfo"))
+        let mounts = MountTable.parse(try HostMounts.run { try FileSystem.read("/proc/thread-self/mountinfo") })
         guard MountTable.mount(holding: directory, in: mounts)?.isShared != true else { return }
+        // The daemon would not see the namespaces that it makes.
+        if HostMounts.areSeparate {
+            throw SystemCallError(EINVAL, "use \(directory), which is on no shared mount of the host")
+        }
         try SystemCallError.check(CStellar_mount_shared(directory), "make \(directory) a shared mount")
     }
 
@@ -47,7 +52,7 @@ package enum NetworkNamespace {
     static func createNow(at path: String) throws {
         if try existsNow(at: path) { return }
         try makeFile(path)
-        let result = CStellar_netns_create(path)
+        let result = try HostMounts.run { CStellar_netns_create(path) }
         if result < 0 {
             unlink(path)
             throw SystemCallError(-result, "create a network namespace at \(path)")
@@ -62,7 +67,10 @@ package enum NetworkNamespace {
             try deleteNow(at: path)
             try makeFile(path)
         }
-        try SystemCallError.check(CStellar_userns_create(owner, path, map), "create a user namespace at \(owner)")
+        try SystemCallError.check(
+            HostMounts.run { CStellar_userns_create(owner, path, map) },
+            "create a user namespace at \(owner)"
+        )
     }
 
     private static func makeFile(_ path: String) throws {
@@ -81,7 +89,7 @@ package enum NetworkNamespace {
     static func deleteNow(at path: String) throws {
         // An interrupted and repeated create may have bound twice; EINVAL: nothing is mounted.
         while true {
-            let result = CStellar_unmount(path)
+            let result = try HostMounts.run { CStellar_unmount(path) }
             if result == -EINVAL || result == -ENOENT || result == -ENOTDIR { break }
             try SystemCallError.check(result, "unmount \(path)")
         }

@@ -3,6 +3,7 @@ import Logging
 import NIOPosix
 import StellarCore
 import StellarRPC
+import StellarSystem
 import SwiftProtobuf
 
 extension ContainerRuntime {
@@ -232,13 +233,15 @@ extension ContainerRuntime {
         let devices =
             touchesHost
             ? try await NIOThreadPool.singleton.runIfActive { () throws -> ServiceDevices in
-                try self.specified(specification) { () throws(SpecError) in
-                    try BindSources.prepare(service.mounts, owner: owner) { path in
-                        // Not every snapshotter shows what the image has.
-                        guard let root = LayeredRoot(mounts: mounts) else { return true }
-                        return root.isFolder(path)
+                try HostMounts.run {
+                    try self.specified(specification) { () throws(SpecError) in
+                        try BindSources.prepare(service.mounts, owner: owner) { path in
+                            // Not every snapshotter shows what the image has.
+                            guard let root = LayeredRoot(mounts: mounts) else { return true }
+                            return root.isFolder(path)
+                        }
+                        return try ServiceDevices(service)
                     }
-                    return try ServiceDevices(service)
                 }
             } : ServiceDevices()
         var input = SpecInput(

@@ -46,7 +46,7 @@ struct LeftBundle: Hashable {
         let hidden = "/" + parts.dropLast().joined(separator: "/") + "/.\(container)"
         for folder in [path, hidden] where access(folder, F_OK) == 0 {
             // A repeated create mounts it more than once.
-            while CStellar_unmount("\(folder)/rootfs") == 0 {}
+            try? HostMounts.run { while CStellar_unmount("\(folder)/rootfs") == 0 {} }
             if rmdir("\(folder)/rootfs") != 0, errno != ENOENT { throw failure("\(folder)/rootfs") }
             try removeFiles(of: folder)
         }

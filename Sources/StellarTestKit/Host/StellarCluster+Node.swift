@@ -20,6 +20,7 @@ extension StellarCluster {
         struct State {
             var address: String
             var flags: [String] = []
+            var sandbox: [String] = []
             var hasOwnHosts = false
             var clock: ShiftedClock?
             var containerd: TestContainerd?
@@ -142,10 +143,13 @@ extension StellarCluster {
             return ["unshare", "--mount", "sh", "-c", "mount --bind \"$0\" /etc/hosts && exec \"$@\"", hosts]
         }
 
+        /// Runs the daemon behind a command prefix, from the next ``start()`` on.
+        package func useSandbox(_ prefix: [String]) { state.withLock { $0.sandbox = prefix } }
+
         /// The command that ``launch()`` runs.
         package var command: [String] {
-            let clock = state.withLock { $0.clock?.wrapper } ?? []
-            return wrapper + hostsWrapper + clock + [BuiltProduct.path("stellar")] + arguments + flags
+            let prefix = state.withLock { $0.sandbox + ($0.clock?.wrapper ?? []) }
+            return wrapper + hostsWrapper + prefix + [BuiltProduct.path("stellar")] + arguments + flags
         }
 
         /// Starts the daemon without waiting for it.
