@@ -84,4 +84,43 @@ struct ProxyProtocolTests {
             #expect(numbers.count == 4 && numbers[0] > 20 && numbers[1...2] == [0, 0], "\(output)")
         }
     }
+
+    @Test func anOpenClusterTurnsSecureUnderLoadDespiteFailures() async throws {
+        try await StellarCluster.with(3, containerd: .shared) { cluster in
+            let (image, program) = (try await cluster.push("webapp", WebApp.image()), try await WebApp.program())
+            let (first, late) = (cluster.nodes[0], cluster.nodes[2])
+            try await cluster.form(["--insecure"])
+            try await cluster.haveRoutes()
+            try await create("web", image, [Self.endpoint("web.test")], replicas: 3, on: first)
+            try await serves("https://web.test/", on: first)
+            func tasks() async throws -> [String] {
+                [try await first.ctr("tasks", "ls"), try await late.ctr("tasks", "ls")]
+            }
+            let before = try await tasks()
+            let command = [first.wrapper[1], program, "load", "web.test", "web.test", "50ms"]
+            let load = try BackgroundProcess("nsenter", command, log: "\(first.directory)/load")
+            defer { load.kill() }
+            var output: String { (try? String(contentsOfFile: load.log, encoding: .utf8)) ?? "" }
+            try await eventually("the clients run") { output.contains("ready") ? true : nil }
+            for node in cluster.nodes {
+                // Fails in the first step, at the nodes that still have the flag.
+                #expect(try await first.run("cluster", "secure").errors.contains("--insecure"))
+                await node.stop()
+                node.flags.removeAll { $0 == "--insecure" }
+                try await node.start()
+                try await cluster.seeEachOther()
+            }
+            // One node cannot do the second step, and nobody repeats the command.
+            let obstacle = "\(late.dataDirectory)/gossip-keys.json"
+            try FileManager.default.createDirectory(atPath: obstacle, withIntermediateDirectories: false)
+            #expect(try await first.run("cluster", "secure").errors.contains("this one follows"))
+            try FileManager.default.removeItem(atPath: obstacle)
+            try await eventually("all nodes are secured") {
+                try await late.run("cluster", "keys", "list").output.contains("3 of 3") ? true : nil
+            }
+            _ = await load.stop()
+            #expect(output.split(separator: "\n").last?.contains(" 0 0 ") == true, "\(output)")
+            #expect(try await tasks() == before)
+        }
+    }
 }

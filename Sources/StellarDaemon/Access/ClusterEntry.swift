@@ -31,14 +31,20 @@ struct ClusterEntry: Sendable {
     func isCluster() async -> Bool {
         let end = ContinuousClock.now + Self.limit
         while !addresses.isEmpty, ContinuousClock.now < end {
-            for address in addresses {
-                let anyone = RPCTLSConfiguration.Client(skipVerification: true)
-                let limit = Duration.seconds(1)
-                if (try? await withClient(address, anyone, limit: limit) { try await $0.access.authority() }) != nil {
-                    return true
-                }
-            }
+            if await isClusterNow() { return true }
             try? await Task.sleep(for: Self.period)
+        }
+        return false
+    }
+
+    /// Asks each peer once.
+    func isClusterNow() async -> Bool {
+        let anyone = RPCTLSConfiguration.Client(skipVerification: true)
+        for address in addresses {
+            let authority = try? await withClient(address, anyone, limit: Self.period) {
+                try await $0.access.authority()
+            }
+            if authority != nil { return true }
         }
         return false
     }

@@ -12,12 +12,17 @@ import SwiftProtobuf
 ///    count.
 /// 2. When all have them, each puts its files into place and starts its daemon again. Containers go on.
 ///
-/// A node that stops in between decides at its next start, by what the others do (``AccessArea``).
+/// A node that misses the second step does it when it finds another node secured: while it runs, or at its next start
+/// (``AccessArea``).
 struct ClusterSecuring: Sendable {
     /// What files are named until they count.
     static let suffix = ".next"
 
     private static let tokenLifetime = Duration.seconds(600)
+    /// Far below the time after which the others replace the replicas of a lost node.
+    private static let period = Duration.seconds(3)
+    /// In a round: the files of a command that failed may stay for long.
+    private static let maximumCalls = 3
 
     var configuration: DaemonConfiguration
     var cluster: ClusterOperations
@@ -58,11 +63,10 @@ struct ClusterSecuring: Sendable {
         await server.shutdown(grace: .zero)
         let switched = await cluster.everywhere(here: {}, there: { try await $0.switchToSecured() })
         try switchOver()
-        // It has its new files, and sees at its next start what the others did.
         if let failure = switched.firstFailure() {
             throw AccessError(
                 .unavailable,
-                "the other nodes are secured; start the daemon of this one again: \(failure)"
+                "the other nodes are secured; this one follows when it reaches one of them: \(failure)"
             )
         }
     }
@@ -122,15 +126,34 @@ struct ClusterSecuring: Sendable {
     func prepare(_ request: PeerNodeSecureRequest) async throws {
         try checkFlags()
         try Disk.removeDirectory(identityPath)
-        let entry = ClusterEntry(
+        _ = try await entry([request.address], token: JoinToken(request.token)).run()
+    }
+
+    private func entry(_ addresses: [String], token: JoinToken?) -> ClusterEntry {
+        ClusterEntry(
             node: configuration.nodeID,
-            addresses: [request.address],
-            token: try JoinToken(request.token),
+            addresses: addresses,
+            token: token,
             directory: identityPath,
             keyringFile: keyringFile,
             logger: logger
         )
-        _ = try await entry.run()
+    }
+
+    /// Does the second step if others have done it without this node.
+    func followOthers() async {
+        while (try? await Task.sleep(for: Self.period)) != nil {
+            guard access(identityPath, F_OK) == 0 else { continue }
+            let others = await cluster.nodes().filter { $0.id != cluster.own.id }.map(\.address)
+            guard await entry(Array(others.shuffled().prefix(Self.maximumCalls)), token: nil).isClusterNow() else {
+                continue
+            }
+            do {
+                return try switchOver()
+            } catch {
+                logger.warning("cannot follow the secured nodes", metadata: ["error": "\(error)"])
+            }
+        }
     }
 
     /// This node's share of the second step.

@@ -1,9 +1,10 @@
 import Logging
 import ServiceLifecycle
 import StellarRPC
+import StellarStore
 import StellarSystem
 
-/// What a node of a secured cluster does about access while it runs.
+/// What a node does about access while it runs.
 struct AccessKeeper: ServiceLifecycle.Service {
     /// For how long a new cluster admits hosts of connected networks.
     private static let firstWindow: Int64 = 3600
@@ -12,10 +13,15 @@ struct AccessKeeper: ServiceLifecycle.Service {
 
     /// nil in an open cluster.
     var parts: AccessParts?
+    /// nil in a secured cluster.
+    var securing: ClusterSecuring?
     var server: RPCServer
 
     func run() async throws {
-        guard let parts else { return try await gracefulShutdown() }
+        guard let parts else {
+            await cancelWhenGracefulShutdown { await securing?.followOthers() }
+            return try await gracefulShutdown()
+        }
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
                 group.addTask { await recordFounding(parts) }

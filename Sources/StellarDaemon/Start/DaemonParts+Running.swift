@@ -24,7 +24,7 @@ extension DaemonParts {
         runtime.reconciler.announceKnown()
         return [
             StoreService(store: store),
-            AccessKeeper(parts: control.access, server: api.servers[0]),
+            AccessKeeper(parts: control.access, securing: control.securing, server: api.servers[0]),
             ReconcileService(reconciler: runtime.reconciler, runtime: runtime.runtime, apps: apps),
             FactsService(
                 reconciler: runtime.reconciler,
