@@ -123,4 +123,38 @@ struct ProxyProtocolTests {
             #expect(try await tasks() == before)
         }
     }
+
+    /// Caddy finds replicas by SRV records. Who forges those gets the requests of any host.
+    @Test func nobodyForgesTheRecordsOfTheProxy() async throws {
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            let image = try await cluster.push("webapp", WebApp.image())
+            let (node, stranger) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.start()
+            try await create("web", image, [Self.endpoint("web.test")], on: node)
+            try await serves("https://web.test/", on: node)
+            let port = try String(contentsOfFile: "\(node.stateDirectory)/proxy/ports", encoding: .utf8).prefix {
+                $0 != " "
+            }
+            // A user of the host cannot open the port, even where it is free.
+            let bind = "import socket; socket.socket(type=socket.SOCK_DGRAM).bind(('127.0.0.9', \(port)))"
+            #expect(
+                try await node.inside("setpriv", "--reuid=65534", "/usr/bin/python3", "-c", bind).errors.contains(
+                    "Permission denied"
+                )
+            )
+            // An app cannot publish it.
+            let thief = shellApp("thief", image, "sleep 600", #", "ports": ["127.0.0.1:\#(port):53/udp"]"#)
+            let refused = try await node.run("apps", "create", "-f", node.file("thief.json", thief))
+            #expect(refused.status != 0 && refused.errors.contains(port), "\(refused)")
+            // A neighbour's packets do not reach the node's loopback.
+            let route = """
+                echo 1 > /proc/sys/net/ipv4/conf/eth0/route_localnet; ip address flush dev lo
+                ip route add 127.0.0.1 via \(node.address)
+                """
+            try #require(await stranger.inside("sh", "-ec", route).status == 0)
+            let query = ["dig", "+tries=1", "+time=2", "@127.0.0.1", "-p", "\(port)", "web.test", "SRV"]
+            #expect(try await node.inside(query).status == 0)
+            #expect(try await stranger.inside(query).output.contains("timed out"))
+        }
+    }
 }

@@ -83,18 +83,21 @@ struct ProxyParts: Sendable {
         guard let names = Self.freePort(SOCK_DGRAM, hosts: [1]),
             let pages = Self.freePort(SOCK_STREAM, hosts: [1, 2, 3, 5])
         else {
-            throw DiskError(.unavailable, "no port is free on 127.0.0.1")
+            throw DiskError(.unavailable, "no port of \(Self.privilegedPorts) is free on 127.0.0.1")
         }
         try Disk.replace(portsFile, with: "\(names) \(pages)\n")
         return .init(names: names, pages: pages)
     }
 
+    /// Only root can open these. Another user could take the port of a part that restarts, and lead Caddy's requests anywhere.
+    /// Few services have one of them.
+    private static let privilegedPorts: ClosedRange<UInt16> = 920...980
+
     /// A port that is free on all these addresses 127.0.0.N.
     private static func freePort(_ type: __socket_type, hosts: [UInt8]) -> UInt16? {
-        for _ in 0..<16 {
+        for var port in privilegedPorts.shuffled() {
             var sockets: [Int32] = []
             defer { for socket in sockets where socket >= 0 { close(socket) } }
-            var port: UInt16 = 0
             for host in hosts { sockets.append(LoopbackSocket.open(type, host: host, port: &port)) }
             if sockets.allSatisfy({ $0 >= 0 }) { return port }
         }
