@@ -58,6 +58,10 @@ mkdir -p "$work/home/stellar/contexts"
 printf 'stellar context\naddress: 10.77.0.1:9000\n' > "$work/home/stellar/contexts/open"
 login() { XDG_CONFIG_HOME=$work/home STELLAR_CONTEXT=$1 nsenter --net="/run/netns/b${1:0:1}$$n1" "$bin/sctl" cluster nodes > /dev/null; }
 compare "cluster nodes, with a certificate" login
+clang -O2 "$root/Benchmarks/tls_floor.c" -o "$work/tls_floor" -lssl -lcrypto
+cat "$work/secured/0/data/pki/"{node.pem,node.key,authority.pem} > "$work/floor.pem"
+floors=$(for ((i = 0; i < calls; i++)); do "$work/tls_floor" "$work/floor.pem" || fail "tls_floor failed"; done)
+printf '%-44s %6s us\n' "the same handshake by OpenSSL alone" "$(median $floors)"
 
 # User and system time of all daemons of a cluster, in clock ticks.
 ticks() { for n in $(seq 0 $((nodes - 1))); do cat "/proc/$(cat "$work/$1/$n/pid")/stat"; done | awk '{s += $14 + $15} END {print s}'; }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# gossip.sh [NODES[,NODES...] [ROUNDS [IDLE_SECONDS [BUSY_SECONDS]]]]     (64,100 1 60 60)
+# gossip.sh [NODES[,NODES...] [ROUNDS [IDLE_SECONDS [BUSY_SECONDS]]]]     (8,64,100 1 60 60)
 #
 # Measures clusters of real processes on this machine, of `gossip-node` (release, Swift's libraries linked in) and of Serf's
 # agent in turn: the same number of nodes, the same profile (lan), the same network namespace.
@@ -24,4 +24,4 @@ trap 'ip netns delete "$netns" 2> /dev/null || true; rm -rf "$work"' EXIT
 strip -o "$work/gossip-node" "$program"
 ip netns add "$netns"
 inside ip link set lo up
-inside python3 Benchmarks/gossip_bench.py "$work/gossip-node" "${1:-64,100}" "${2:-1}" "${3:-60}" "${4:-60}"
+inside python3 Benchmarks/gossip_bench.py "$work/gossip-node" "${1:-8,64,100}" "${2:-1}" "${3:-60}" "${4:-60}"

@@ -191,7 +191,7 @@ def measure(kind, program, count, idle, busy):
             burner.wait()
         cluster.rest_for(5)
         result["wrongly reported dead, all cores busy"] = len(cluster.failed)
-        victims = [count // 2 + index for index in range(KILLS)]
+        victims = [count - 1 - index for index in range(KILLS)]
         kills = [cluster.kill(victim, victims[:index]) for index, victim in enumerate(victims)]
         first, last, wrong = zip(*kills)
         result["kill -9, first to detect, s"] = statistics.median(first)
