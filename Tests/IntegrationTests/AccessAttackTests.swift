@@ -83,6 +83,14 @@ struct AccessAttackTests {
             try await Task.sleep(for: .seconds(1))
             for token in [late, login] { try await ask(["--join", token], until: "the token is unknown") }
             try await ask(["--node-name", node.name], until: "there is a live node")
+            for (mode, text) in [
+                ("approve", "waiting to be admitted"), ("token", "only with a token"), ("window", nil),
+            ] {
+                await node.stop()
+                node.flags = ["--admission", mode]
+                try await node.start()
+                if let text { try await ask([], until: text) }
+            }
             // The window is open, and not for a network that the node is not connected to.
             try await host.move(to: "10.78.0.2")
             for (side, network) in [(host, "10.77.0.0/24"), (node, "10.78.0.0/24")] {
@@ -91,7 +99,7 @@ struct AccessAttackTests {
             try await ask([], until: "waiting to be admitted")
             // With a token it may, also with a clock that is years wrong.
             try await host.shiftClock(by: .seconds(-1000 * 86_400))
-            host.flags += ["--join", try await node.sctl("cluster", "token", "create")]
+            host.useSandbox(["env", "STELLAR_JOIN=\(try await node.sctl("cluster", "token", "create"))"])
             try await host.start()
             try await cluster.seeEachOther()
         }

@@ -48,6 +48,16 @@ struct NodeKeyTests {
             try await cluster.nodes[2].shiftClock(by: Self.year * -3)
             try await cluster.form()
             try await call(cluster.nodes)
+            // The slow clock keeps no login alive.
+            let (first, laptop) = (cluster.nodes[0], cluster.nodes[1])
+            let login = try laptop.file(
+                "eve",
+                await first.sctl("cluster", "access", "grant", "eve", "--role", "view", "--ttl", "1s")
+            )
+            let sctl = [BuiltProduct.path("sctl"), "--addr", "\(first.address):9000", "--cert", login, "--key", login]
+            try await eventually("the login expires") {
+                try await laptop.inside(sctl + ["--skip-verify", "apps", "list"]).status == 8 ? true : nil
+            }
         }
     }
 
@@ -63,12 +73,18 @@ struct NodeKeyTests {
                 """
             try #require(await router.inside("sh", "-ec", rules).status == 0)
             _ = try await host.inside("ip", "route", "add", "default", "via", "192.168.7.1")
+            first.flags = ["--overlay", "wireguard"]
             try await first.start()
             let token = try await first.sctl("cluster", "token", "create")
-            host.flags = ["--peer", first.address, "--advertise-addr", router.address, "--join", token]
+            host.flags = first.flags + ["--peer", first.address, "--advertise-addr", router.address, "--join", token]
             try await host.start()
             #expect(first.logs("admitted a node", router.address))
             try await call([first, host])
+            try await eventually("the tunnel leads through the NAT") {
+                let shown = try await host.inside("ip", "-4", "-brief", "address", "show", host.tunnelBridge).output
+                let gateway = String(shown.split(whereSeparator: \.isWhitespace).last?.prefix { $0 != "/" } ?? "")
+                return try await first.inside("busybox", "ping", "-c", "1", "-W", "1", gateway).status == 0 ? true : nil
+            }
         }
     }
 
@@ -88,9 +104,16 @@ struct NodeKeyTests {
             #expect(try await first.listed().count { $0.node.status == "alive" } == 1)
             await thief.stop()
             // An admitted host takes the name with a new key.
-            TemporaryDirectory.remove(second.dataDirectory)
+            let lost = "\(second.directory)/lost"
+            try await ChildProcess.check("mv", [second.dataDirectory, lost])
             try await second.start()
             try await call([first, second])
+            let files = ["--cert", "\(lost)/pki/node.pem", "--key", "\(lost)/pki/node.key", "--skip-verify"]
+            let sctl = [BuiltProduct.path("sctl"), "--addr", "\(first.address):9000", "cluster", "nodes"]
+            #expect(try await thief.inside(sctl + files).status == 8)
+            #expect(
+                try await thief.inside(sctl + files.map { $0.replacing(lost, with: second.dataDirectory) }).status == 0
+            )
         }
     }
 

@@ -441,6 +441,9 @@ public nonisolated struct AccessCredential: Sendable {
   /// Of a node: a SubjectPublicKeyInfo in DER.
   public var publicKey: Data = Data()
 
+  /// Of a node. A database from a backup may be of another one.
+  public var cluster: String = String()
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1235,7 +1238,7 @@ nonisolated extension AccessRevokeTokenRequest: SwiftProtobuf.Message, SwiftProt
 
 nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Credential"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}created\0\u{1}expiry\0\u{3}created_by\0\u{1}fingerprint\0\u{1}apps\0\u{3}public_key\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}created\0\u{1}expiry\0\u{3}created_by\0\u{1}fingerprint\0\u{1}apps\0\u{3}public_key\0\u{1}cluster\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1251,6 +1254,7 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 6: try { try decoder.decodeSingularStringField(value: &self.fingerprint) }()
       case 7: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
       case 8: try { try decoder.decodeSingularBytesField(value: &self.publicKey) }()
+      case 9: try { try decoder.decodeSingularStringField(value: &self.cluster) }()
       default: break
       }
     }
@@ -1285,6 +1289,9 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.publicKey.isEmpty {
       try visitor.visitSingularBytesField(value: self.publicKey, fieldNumber: 8)
     }
+    if !self.cluster.isEmpty {
+      try visitor.visitSingularStringField(value: self.cluster, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1297,6 +1304,7 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.fingerprint != rhs.fingerprint {return false}
     if lhs.apps != rhs.apps {return false}
     if lhs.publicKey != rhs.publicKey {return false}
+    if lhs.cluster != rhs.cluster {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -45,10 +45,10 @@ struct AccessRecords: Sendable {
     /// Nodes, people and programs, by name.
     func allCredentials() -> [AccessCredential] { values(Self.credentials) }
 
-    /// The keys that a node may have: one, and two while a new disk takes the place of a lost one.
-    func publicKeys(of node: String) -> [[UInt8]] {
+    /// The keys that a node may have: one, unless two sides of a split admitted its name.
+    func publicKeys(of node: String, in cluster: String) -> [[UInt8]] {
         let found: [AccessCredential] = values("\(Self.credentials)\(AccessRole.node.rawValue)/\(node)/")
-        return found.filter { $0.name == node && !$0.publicKey.isEmpty }.map { Array($0.publicKey) }
+        return found.filter { $0.name == node && $0.cluster == cluster }.map { Array($0.publicKey) }
     }
 
     func add(_ credential: AccessCredential) async throws {

@@ -90,10 +90,9 @@ final class Admissions: Sendable {
         let own = AccessIdentity(cluster: identity.own.cluster, role: .node, name: hello.name)
         let expiry = identity.clock.now.expiry
         let certificate = try authority.issue(own, publicKey: key, expiry: expiry)
-        // Nodes that know another key of this name would refuse its gossip.
-        if !records.publicKeys(of: hello.name).isEmpty {
-            try await records.add(AccessCredential(node: hello.name, publicKey: key, expiry: expiry))
-        }
+        try await Credentials(identity: identity, records: records).replaceKey(
+            by: AccessCredential(node: own, publicKey: key, expiry: expiry)
+        )
         let gossipKeys = await keys().map { Data($0.bytes) }
         try await responses.send(
             .with {

@@ -31,22 +31,22 @@ struct ClusterEntry: Sendable {
     func isCluster() async -> Bool {
         let end = ContinuousClock.now + Self.limit
         while !addresses.isEmpty, ContinuousClock.now < end {
-            if await isClusterNow() { return true }
+            if await authority() != nil { return true }
             try? await Task.sleep(for: Self.period)
         }
         return false
     }
 
-    /// Asks each peer once.
-    func isClusterNow() async -> Bool {
+    /// What the first peer that is in a cluster says is its authority.
+    func authority() async -> CertificateAuthority? {
         let anyone = RPCTLSConfiguration.Client(skipVerification: true)
         for address in addresses {
             let authority = try? await withClient(address, anyone, limit: Self.period) {
                 try await $0.access.authority()
             }
-            if authority != nil { return true }
+            if let authority { return CertificateAuthority(announced: authority) }
         }
-        return false
+        return nil
     }
 
     /// Returns when a node has admitted this host, however long that takes.

@@ -143,9 +143,9 @@ struct ClusterSecuring: Sendable {
     /// Does the second step if others have done it without this node.
     func followOthers() async {
         while (try? await Task.sleep(for: Self.period)) != nil {
-            guard access(identityPath, F_OK) == 0 else { continue }
-            let others = await cluster.nodes().filter { $0.id != cluster.own.id }.map(\.address)
-            guard await entry(Array(others.shuffled().prefix(Self.maximumCalls)), token: nil).isClusterNow() else {
+            guard let prepared = try? NodeIdentity(in: identityPath)?.authority else { continue }
+            let others = await cluster.nodes().filter { $0.id != cluster.own.id }.shuffled().prefix(Self.maximumCalls)
+            guard await entry(others.map(\.address), token: nil).authority()?.fingerprint == prepared.fingerprint else {
                 continue
             }
             do {

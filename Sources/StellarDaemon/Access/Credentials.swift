@@ -88,22 +88,27 @@ struct Credentials: Sendable {
         for credential in found { try await records.revoke(credential) }
     }
 
-    /// Notes this node's own key, so that it can be verified and revoked. Revokes other keys of the name: their disk is lost.
+    /// A new disk takes a node's name: the key of the lost one counts no longer.
+    func replaceKey(by new: AccessCredential) async throws {
+        let lost = all(of: new.name, areNodes: true).filter { $0.fingerprint != new.fingerprint }
+        // A node with a new name reports its key itself: a cluster that is being secured must have no credentials yet.
+        guard !lost.isEmpty else { return }
+        try await records.add(new)
+        for credential in lost { try await records.revoke(credential) }
+    }
+
+    /// Notes this node's own key, so that it can be verified and revoked.
     func reportOwn() async throws {
         let own = AccessCredential(
-            node: identity.own.name,
+            node: identity.own,
             publicKey: try identity.keyPair.publicKey,
             expiry: identity.expiry
         )
-        // This is the lost disk.
-        guard !records.isRevoked(own.fingerprint) else { return }
         let known = all(of: own.name, areNodes: true)
-        if !known.contains(where: { $0.fingerprint == own.fingerprint && $0.expiry == own.expiry }) {
-            try await records.add(own)
-        }
-        // An earlier release noted the certificate. It is revoked after its renewal.
-        let present = [own.fingerprint, try identity.fingerprint]
-        for earlier in known where !present.contains(earlier.fingerprint) { try await records.revoke(earlier) }
+        guard !records.isRevoked(own.fingerprint) else { return }
+        if !known.contains(own) { try await records.add(own) }
+        // Those of a backup, and of an earlier release.
+        for other in known where other.cluster != own.cluster { try await records.remove(other) }
     }
 
     private func all(of name: String, areNodes: Bool) -> [AccessCredential] {
@@ -113,9 +118,9 @@ struct Credentials: Sendable {
 
 extension AccessCredential {
     /// A node is known by its key, so that a renewal escapes no revocation.
-    init(node: String, publicKey: [UInt8], expiry: Int64) {
+    init(node: AccessIdentity, publicKey: [UInt8], expiry: Int64) {
         self = .with {
-            ($0.name, $0.role) = (node, AccessRole.node.rawValue)
+            ($0.name, $0.role, $0.cluster) = (node.name, node.role.rawValue, node.cluster)
             ($0.publicKey, $0.fingerprint) = (Data(publicKey), Digest.sha256(publicKey).hexadecimal)
             ($0.created.seconds, $0.expiry.seconds) = (expiry - CertificateTime.lifetime, expiry)
         }

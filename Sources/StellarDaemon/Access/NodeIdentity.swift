@@ -11,6 +11,8 @@ struct NodeIdentity: Sendable {
     let own: AccessIdentity
     /// The cluster began with this start of the node.
     var isFounder = false
+    /// SHA-256 of its public key, in hexadecimal.
+    let fingerprint: String
     let clock = CertificateClock()
     private let directory: String
     private let current: Current
@@ -34,6 +36,7 @@ struct NodeIdentity: Sendable {
         }
         self.own = own
         self.directory = directory
+        fingerprint = Digest.sha256(certificate.publicKey).hexadecimal
         current = Current(expiry: certificate.expiry)
         try Disk.requireSecret("\(directory)/\(Self.authority)")
         _ = try authority
@@ -57,13 +60,6 @@ struct NodeIdentity: Sendable {
                 throw StartError("\(directory)/\(Self.authority) has no key", status: .badConfiguration)
             }
             return authority
-        }
-    }
-
-    /// SHA-256 of the node's certificate, in hexadecimal.
-    var fingerprint: String {
-        get throws {
-            Certificate(pem: try Self.read(Self.certificate, in: directory))?.fingerprint.hexadecimal ?? ""
         }
     }
 

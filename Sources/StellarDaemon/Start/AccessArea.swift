@@ -137,7 +137,11 @@ extension AccessParts {
         let records = AccessRecords(store: cluster.store)
         let bridge = context.configuration.bridge
         let work = RecurringWork(logger: context.logger("access"))
-        context.problems.register(.node) { work.problems }
+        context.problems.register(.node) {
+            let revoked =
+                "this node was removed, or another host took its name; to join again, start it with an empty data directory"
+            return work.problems + (records.isRevoked(identity.fingerprint) ? [revoked] : [])
+        }
         self.init(
             identity: identity,
             records: records,
@@ -198,7 +202,11 @@ struct AccessControl: Sendable {
         }
         let members = MembersOnly(
             cluster: access.identity.own.cluster,
-            isRevoked: { access.records.refuses($0, $1) },
+            isRevoked: { owner, certificate in
+                // The handshake goes by the slowest clock of the cluster, which is for the sake of nodes.
+                let hasExpired = owner.role != .node && certificate.expiry < access.identity.clock.now.median
+                return hasExpired || access.records.refuses(owner, certificate)
+            },
             isTrustedContainer: { address in
                 // Only subnets of nodes: the rest of their network may be other hosts'.
                 allowsContainers && cluster.store.subnetClaims.contains { $0.subnet.contains(address) }

@@ -45,17 +45,16 @@ struct AccessKeeper: ServiceLifecycle.Service {
     }
 
     private func keepCertificate(_ parts: AccessParts) async {
-        let (identity, store) = (parts.identity, parts.records.store)
+        let identity = parts.identity
         var reported: Int64?
         repeat {
             await parts.work.run("cannot renew this node's certificate") {
                 try identity.renewIfDue(now: identity.clock.now, parts.gossipKeys.logger)
             }
             let expiry = identity.expiry
-            // A node with a new disk gets to know the key of the old one first.
-            guard expiry != reported, store.hasSynced else { continue }
+            guard expiry != reported else { continue }
             if await parts.work.run("cannot store this node's key", parts.credentials.reportOwn) { reported = expiry }
-        } while (try? await Task.sleep(for: reported == nil ? .seconds(1) : Self.period)) != nil
+        } while (try? await Task.sleep(for: Self.period)) != nil
     }
 
     /// The call that changes the authority still returns on a connection of before.

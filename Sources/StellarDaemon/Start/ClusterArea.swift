@@ -1,4 +1,5 @@
 import Logging
+import StellarAPI
 import StellarCore
 import StellarGossip
 import StellarRPC
@@ -53,8 +54,8 @@ struct ClusterArea: Sendable {
                 guard let identity else { return metadata }
                 return try KeyProof.append(to: metadata, of: configuration.nodeID, at: host, key: identity.keyPair)
             },
-            accepts: { [isOpen = context.identity == nil] in
-                isOpen || KeyProof.accepts($0, keys: records.publicKeys(of: $0.node))
+            accepts: { [cluster = context.identity?.own.cluster] claim in
+                KeyProof.accepts(claim, keys: cluster.map { records.publicKeys(of: claim.node, in: $0) } ?? [])
             },
             logger: logger
         )

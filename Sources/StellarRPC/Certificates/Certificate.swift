@@ -1,5 +1,4 @@
 internal import COpenSSL
-internal import StellarPlatform
 
 /// A certificate that is being made, or that was read.
 package final class Certificate {
@@ -47,10 +46,7 @@ package final class Certificate {
     package var publicKey: [UInt8] { RPCPeerCertificate.publicKey(of: pointer) }
 
     /// In seconds since 1970; 0 for an invalid date.
-    package var expiry: Int64 {
-        var parts = tm()
-        return ASN1_TIME_to_tm(X509_get0_notAfter(pointer), &parts) == 1 ? Int64(timegm(&parts)) : 0
-    }
+    package var expiry: Int64 { RPCPeerCertificate(pointer)?.expiry ?? 0 }
 
     /// Adds an extension.
     ///

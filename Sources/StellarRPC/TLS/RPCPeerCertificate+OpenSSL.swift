@@ -14,6 +14,8 @@ extension RPCPeerCertificate {
             fingerprint: fingerprint.hexadecimal
         )
         keyFingerprint = Digest.sha256(Self.publicKey(of: certificate)).hexadecimal
+        var end = tm()
+        if ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 { expiry = Int64(timegm(&end)) }
     }
 
     /// A SubjectPublicKeyInfo in DER.

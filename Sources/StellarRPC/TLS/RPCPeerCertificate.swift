@@ -30,6 +30,9 @@ public struct RPCPeerCertificate: Sendable, Hashable {
     /// The same of its public key (SubjectPublicKeyInfo), which a renewal keeps.
     package var keyFingerprint = ""
 
+    /// In seconds since 1970; 0 for an invalid date.
+    package var expiry: Int64 = 0
+
     /// Its names that are URIs.
     public var uris: [String] {
         alternativeNames.compactMap { if case .uri(let text) = $0 { text } else { nil } }

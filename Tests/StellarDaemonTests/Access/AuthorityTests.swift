@@ -17,7 +17,7 @@ import Testing
             let founded = try NodeIdentity.found(node: "ctr 01, \"x\"", in: path)
             let read = try #require(try NodeIdentity(in: path))
             #expect(read.own == AccessIdentity(cluster: founded.own.cluster, role: .node, name: "ctr 01, \"x\""))
-            let fingerprints = [try read.fingerprint, try founded.fingerprint]
+            let fingerprints = [read.fingerprint, founded.fingerprint]
             #expect(fingerprints[0] == fingerprints[1] && fingerprints[0].count == 64)
         }
     }
