@@ -25,7 +25,7 @@ struct ForwardCache {
 
     private var entries: [UpstreamQuery: Entry] = [:]
     /// Insertions, the first one first, from ``head`` on.
-    private var order: [(query: UpstreamQuery, number: Int)] = []
+    private(set) var order: [(query: UpstreamQuery, number: Int)] = []
     private var head = 0
     private var bytes = 0
     private var number = 0
@@ -47,7 +47,7 @@ struct ForwardCache {
             if entries[oldest.query]?.number == oldest.number { remove(oldest.query) }
         }
         // The list has also what was removed or replaced.
-        if head > 1024, head > order.count / 2 || order.count > 4 * entries.count + 1024 { compact() }
+        if head > 1024 && head > order.count / 2 || order.count > 4 * entries.count + 1024 { compact() }
     }
 
     private mutating func compact() {
