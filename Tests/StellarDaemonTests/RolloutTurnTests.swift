@@ -188,4 +188,21 @@ import Testing
         full.cordoned = Set(nodes.map(\.id)).subtracting([dead])
         #expect(try first.next(full).assignment == before.assignment)
     }
+
+    @Test func aReplicaThatGetsHealthyAndThenFailsClosesTheGate() {
+        let service = app(1, "v2") { $0.update.progressDeadline = .seconds(60) }.services[0]
+        let (id, start) = (ContainerID(app: "shop", service: "web", replica: 0), ContinuousClock.now)
+        var replica = RolloutGate.Replica(id: id, node: "n1", service: service, specification: .init(of: service))
+        replica.fact = SlotFact(SlotStatus(state: .running), endpoints: [])
+        replica.fact?.healthReason = "status 503"
+        var gate = RolloutGate(now: start)
+        let steps: [(Health, RolloutGate.Verdict)] = [
+            (.starting, .wait([id])), (.healthy, .passed), (.unhealthy, .failed(id, "it is unhealthy: status 503")),
+        ]
+        for (health, verdict) in steps {
+            replica.fact?.health = .known(health)
+            #expect(gate.verdict([replica], now: start) == verdict)
+        }
+        #expect(gate.words(replica, now: start + .seconds(23)).hasSuffix("40s left; not healthy yet: status 503"))
+    }
 }

@@ -23,8 +23,8 @@ struct RolloutDriver {
     private var replicas: [RolloutGate.Replica] = []
     /// Replicas that could not be started.
     private var failures: [SlotFailure] = []
-    /// Replicas of which the progress says that they do not work yet.
-    private var pending: Set<ContainerID> = []
+    /// What the progress says of replicas that do not work yet.
+    private var pending: [ContainerID: String] = [:]
 
     init(
         _ name: String,
@@ -101,7 +101,12 @@ struct RolloutDriver {
         guard let record = apps.reconciler.store.record(of: name), record.version == version else { return [] }
         let plan = AppPlan(from: shared?.desired, to: desired)
         let nodes = Set(plan.steps.filter { shared == nil || $0.action != .keep }.map(\.node))
-        let outcome = await apps.apply(record, plan, on: nodes, occasion, progress)
+        let new = Set(replicas.map(\.id))
+        let outcome = await apps.apply(record, plan, on: nodes, occasion) { [progress] event in
+            var event = event
+            if event.state == .deleting, event.message.isEmpty, !new.contains(event.id) { event.message = "old" }
+            progress(event)
+        }
         // Another node has a later command. Its replicas are not what this rollout waits for, so it ends as soon as this node has
         // that command, too.
         if let newer = outcome.superseded, newer.command != version.command { await apps.catchUp(name) }
@@ -130,16 +135,19 @@ struct RolloutDriver {
         }
         switch gate.verdict(replicas, now: apps.reconciler.clock.now) {
         case .wait(let ids):
-            for id in ids where pending.insert(id).inserted { report(id, .starting, "waits until it works") }
+            for replica in replicas where ids.contains(replica.id) {
+                let words = gate.words(replica, now: apps.reconciler.clock.now)
+                if pending.updateValue(words, forKey: replica.id) != words { report(replica.id, .starting, words) }
+            }
             try await apps.reconciler.clock.sleep(for: Self.period)
         case .passed:
             let unavailable = await apps.nodes().filter { !$0.isAvailable }
-            for id in pending.sorted() {
+            for id in pending.keys.sorted() {
                 // Its node may have gone meanwhile.
                 let node = unavailable.first { $0.id == desired.assignment[id] }
                 report(id, node == nil ? .running : .waiting, node?.whatWaits ?? "")
             }
-            pending = []
+            pending = [:]
             try await change(desired, version) { input in
                 do { return try desired.next(input) } catch { return desired.paused(because: "\(error)") }
             }

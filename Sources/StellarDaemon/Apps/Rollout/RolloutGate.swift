@@ -67,6 +67,19 @@ struct RolloutGate: Sendable {
         return pending.isEmpty ? .passed : .wait(pending.map(\.id))
     }
 
+    /// What a pending replica waits for, and for how long at most. The time is rounded up, so that the words seldom change.
+    func words(_ replica: Replica, now: Instant) -> String {
+        let update = replica.service.update
+        let left = max((update.progressDeadline - (now - lastProgress)).components.seconds, 0)
+        let step: Int64 = left > 60 ? 30 : 10
+        let condition =
+            replica.fact?.health == nil
+            ? "it must run for \(GoDuration.format(update.minHealthyTime))"
+            : "not healthy yet" + (replica.fact?.healthReason.map { ": \($0)" } ?? "")
+        let time = GoDuration.format(.seconds((left + step - 1) / step * step))
+        return "new; waits until it works, \(time) left; \(condition)"
+    }
+
     private mutating func state(of replica: Replica, now: Instant) -> State {
         // What its node reports may be of its former form. Nodes of an earlier release do not say.
         guard let fact = replica.fact, fact.specification ?? replica.specification == replica.specification,
