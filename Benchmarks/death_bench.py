@@ -12,6 +12,10 @@ import sys
 import threading
 import time
 
+if "--help" in sys.argv:
+    print(__doc__)
+    sys.exit()
+
 # Shorter than the delay of the replica's restart.
 WATCHED_SECONDS = 1.1
 QUERY = b"\0\1\1\0\0\1\0\0\0\0\0\0\6victim\4main\7stellar\0\0\1\0\1"

@@ -112,6 +112,12 @@ struct ClusterNetworkTests {
             try await eventually("the daemons are out of reach") {
                 try await reached() == ["10.77.0.254 5000"] ? true : nil
             }
+            /// Whether a node has logged a datagram of the container, which is no gossip.
+            func getsDatagram(_ node: StellarCluster.Node) async throws -> Bool {
+                _ = try await own.exec("probe.main.0", "timeout", "1", "tftp", "-g", "-r", "x", node.address, "7946")
+                return node.logs("dropped")
+            }
+            for node in cluster.nodes { #expect(try await !getsDatagram(node)) }
             try await cluster.seeEachOther()
 
             for node in cluster.nodes {
@@ -119,6 +125,7 @@ struct ClusterNetworkTests {
                 node.flags += ["--container-access"]
                 try await node.start()
             }
+            try await eventually("a datagram arrives") { try await getsDatagram(own) ? true : nil }
             try await eventually("all ports are open") {
                 try await reached() == ports + ["10.77.0.254 5000"] ? true : nil
             }

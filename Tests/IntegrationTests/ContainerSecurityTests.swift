@@ -106,4 +106,46 @@ struct ContainerSecurityTests {
             }
         }
     }
+
+    /// An app file may have some such strings, such as arguments. None may act on a terminal or add a line to a file.
+    @Test func noStringOfAnAppFileBreaksOut() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
+            try await cluster.form()
+            func check(_ result: ChildProcess.Result) {
+                let text = result.output + result.errors
+                #expect(
+                    !text.unicodeScalars.contains { $0 == "\u{1B}" || $0 == "\u{202E}" } && !text.contains("\nEVIL"),
+                    "\(result)"
+                )
+            }
+            let names =
+                [
+                    #""hostname": "@""#, #""extra_hosts": ["@:10.0.0.1"]"#, #""ports": ["@:81:80"]"#, #""node": "@""#,
+                    #""runtime": "@""#,
+                    #""snapshotter": "@""#, #""sysctls": {"net.@": "1"}"#,
+                    #""volumes": [{"name": "@", "destination": "/d"}]"#,
+                    #""endpoints": [{"service": "@", "protocol": "tcp", "port": 80}]"#, #""@": 1"#,
+                    #""stop_signal": "@""#,
+                    #""endpoints": [{"service": "a", "protocol": "http", "port": 80, "host": "@"}]"#,
+                    #""devices": ["/dev/@"]"#,
+                ].map { shellApp("web", image, "sleep 600", ", " + $0) } + [
+                    shellApp("@", image, "true"), shellApp("web", "@", "true"),
+                ]
+            let texts = [#""labels": ["a=@"]"#, #""mounts": [{"type": "tmpfs", "destination": "/@"}]"#].map {
+                shellApp("web", image, "sleep 600; : '@'", ", " + $0)
+            }
+            for attack in [#"a\nEVIL"#, #"a\u001b[2J"#, #"a\u202eb"#, "../../a"] {
+                for app in names + texts {
+                    let text = app.replacing("@", with: attack)
+                    let created = try await node.run("apps", "create", "-f", node.file("app.json", text))
+                    check(created)
+                    guard created.status == 0 else { continue }
+                    #expect(texts.contains(app), "\(text)")
+                    for verb in ["inspect", "history", "delete"] { check(try await node.run("apps", verb, "web")) }
+                }
+            }
+            check(try await node.run("events"))
+        }
+    }
 }

@@ -38,6 +38,21 @@ struct PortTests {
             let local = try await replica.inside("sh", "-c", Self.guardCheck)
             #expect(local.output.contains("-d 127.0.0.0/8 ! -i lo") && local.output.contains("-j DROP"), "\(local)")
 
+            // A request that stays open during the next changes of the rules.
+            let (log, end) = ("\(client.directory)/slow", "\(client.directory)/end")
+            let request = """
+                exec 3<>/dev/tcp/\(first.address)/8080; printf 'GET / HTTP/1.0\\r\\n' >&3; echo open
+                until [ -e \(end) ]; do sleep 0.1; done; printf '\\r\\n' >&3; cat <&3
+                """
+            let slow = try BackgroundProcess("nsenter", [client.wrapper[1], "bash", "-c", request], log: log)
+            defer { slow.kill() }
+            func prints(_ text: String) async throws {
+                try await eventually("the slow client prints \(text)") {
+                    try await ChildProcess.check("cat", [log]).contains(text) ? true : nil
+                }
+            }
+            try await prints("open")
+
             // host: the container sees the client.
             let host = try first.file(
                 "host.json",
@@ -56,6 +71,8 @@ struct PortTests {
             try await eventually("the port is back") {
                 try await client.read("\(first.address):8080") == "mesh.page.0" ? true : nil
             }
+            _ = try client.file("end", "")
+            try await prints("mesh.page.0")
             // A daemon that is killed and started again changes nothing.
             replica.kill()
             try await client.reads("\(replica.address):8080", "mesh.page.0")

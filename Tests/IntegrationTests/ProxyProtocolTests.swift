@@ -157,4 +157,21 @@ struct ProxyProtocolTests {
             #expect(try await stranger.inside(query).output.contains("timed out"))
         }
     }
+
+    @Test func withoutAUsableCaddyAllElseWorks() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let (image, node) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
+            // Debian's is in /usr/bin.
+            node.useSandbox(["env", "PATH=\(node.directory):/usr/sbin"])
+            try await node.start()
+            func says(_ text: String) async throws {
+                try await eventually(text) { try await "\(node.run("proxy", "status"))".contains(text) ? true : nil }
+            }
+            try await create("web", image, [Self.endpoint("web.test")], on: node)
+            try await says("apt install caddy")
+            try await ChildProcess.check("chmod", ["+x", node.file("caddy", "#!/bin/sh\necho v2.5.0\n")])
+            try await node.sctl("apps", "scale", "web", "2")
+            try await says("2.5 is too old")
+        }
+    }
 }

@@ -221,4 +221,24 @@ struct HealingTests {
             #expect(try desired(nodes).app.services[0].process.env == ["VERSION=1"])
         }
     }
+
+    @Test func whyNamesTheAppThatKeepsAHostAfterASplit() async throws {
+        try await FakeNodes.with { nodes in
+            for (name, node, other) in [("a", "n1", "n2"), ("b", "n2", "n1")] {
+                var app = app(1) {
+                    ($0.node, $0.endpoints) = (
+                        node, [Endpoint(service: "http", protocol: .http, host: "shop.test", port: 80)]
+                    )
+                }
+                app.name = name
+                nodes.takeDown(other)
+                try await nodes[node].apps.create(app) { _ in }
+                nodes.bringBack(other)
+            }
+            try await nodes.exchangeAll()
+            try await eventually("the newer app says so") {
+                try await nodes["n2"].view.why("b").joined().contains("serves shop.test for a,") ? true : nil
+            }
+        }
+    }
 }

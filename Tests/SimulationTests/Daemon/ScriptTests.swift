@@ -36,7 +36,7 @@ struct ScriptTests {
     }
 
     /// A rollout of three replicas takes about 20 seconds.
-    @Test(arguments: [4, 8, 12, 16, 20]) func aRolloutOutlivesItsDriverAndADrain(
+    @Test(arguments: 1...20) func aRolloutOutlivesItsDriverAndADrain(
         second: Int
     ) async throws {
         var script = try decode(
@@ -92,5 +92,24 @@ struct ScriptTests {
             let picture = try await ChildProcess.check("cat", ["\(directory)/t.svg"])
             #expect(picture.contains(">shop.web.1</text>") && picture.hasSuffix("</svg>\n"))
         }
+    }
+
+    @Test func aDeleteEndsARolloutAndADrain() async throws {
+        let steps =
+            #"{"at": "0s", "create": \#(Self.app(2))}, {"at": "6s", "drain": ["b"]}, {"at": "8s", "on": "c", "delete": "shop"}"#
+        let timeline = try await ScriptRun.play(decode(steps))
+        let ends = timeline.runs.values.compactMap(\.last?.upperBound)
+        #expect(ends.count > 3 && ends.allSatisfy { $0 < .seconds(30) }, "\(timeline.text)")
+    }
+
+    /// It is back for a moment just when its replica is replaced, again and again.
+    @Test func aNodeThatFlapsDuringHealingCostsNoOtherReplica() async throws {
+        let steps = [(1, 33), (36, 70), (71, 110), (115, 150)].map {
+            #"{"at": "\#($0)s", "power_off": ["c"]}, {"at": "\#($1)s", "power_on": ["c"]}"#
+        }
+        let timeline = try await ScriptRun.play(decode(steps.joined(separator: ",")))
+        let web = try #require(timeline.summaries["shop.web"])
+        let moves = timeline.events.count { $0.text.contains("as c is lost") }
+        #expect(web.fewest == 2 && web.last == 3 && (1...4).contains(moves), "\(timeline.text)")
     }
 }
