@@ -37,13 +37,14 @@ extension MembershipMachine {
         nextProbe = now + configuration.probeInterval
         let member = self[slot]
         let interval = awareness.scale(configuration.probeInterval)
+        let timeout = member.roundTrip?.timeout(limit: configuration.probeTimeout) ?? configuration.probeTimeout
         let ping = ownPing(to: member.name)
         probe = Probe(
             slot: slot,
             name: member.name,
             sequence: ping.sequence,
             sent: now,
-            indirect: now + min(configuration.probeTimeout, interval),
+            indirect: now + min(timeout, interval),
             end: now + interval
         )
         counters.probes += 1
@@ -106,6 +107,7 @@ extension MembershipMachine {
     private mutating func startIndirectProbe(now: GossipTime, using random: inout some RandomNumberGenerator) {
         guard var current = probe, let target = slots[current.slot], target.name == current.name else { return }
         current.isIndirect = true
+        slots[current.slot]?.roundTrip?.isStale = true
         current.evidence.expectedNacks = requestPings(
             of: target,
             by: configuration.indirectChecks,

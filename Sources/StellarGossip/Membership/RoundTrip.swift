@@ -5,6 +5,8 @@ package struct RoundTrip: Sendable, Hashable {
     private var mean: Float
     private var deviation: Float
     package private(set) var samples: UInt32 = 1
+    /// The last ping gave no sample: the path may be slower now (Karn's rule, RFC 6298 section 3).
+    var isStale = false
 
     /// The mean: it moves by an eighth of the difference to each new sample.
     package var smoothed: Duration { .microseconds(Int64(mean)) }
@@ -21,6 +23,13 @@ package struct RoundTrip: Sendable, Hashable {
         deviation += (abs(difference) - deviation) / 4
         mean += difference / 8
         samples &+= 1
+        isStale = false
+    }
+
+    /// How long to wait for an acknowledgement before helpers are asked. Never less than half of the configured limit: on a fast
+    /// network, most of a late answer is a busy machine.
+    func timeout(limit: Duration) -> Duration {
+        isStale ? limit : min(max(smoothed * 2 + variation * 4, limit / 2), limit)
     }
 
     private static func microseconds(_ duration: Duration) -> Float { Float(max(duration.nanoseconds, 0)) / 1000 }

@@ -342,4 +342,17 @@ struct ProbingTests {
         )
         #expect(other.machine.counters.refusedRelays == 2 && other.machine.relays.isEmpty)
     }
+
+    @Test func helpersAreAskedSoonerWhereAnswersWereQuick() throws {
+        var bench = Bench()
+        bench.receive(Bench.alive("b", 1))
+        var timeouts: [Duration] = []
+        for delay in [1, 400, 400, 400] {
+            let probe = try Self.startProbe(&bench)
+            timeouts.append(probe.indirect - probe.sent)
+            bench.jump(.milliseconds(delay))
+            bench.receive(.acknowledgement(Acknowledgement(sequence: probe.sequence)))
+        }
+        #expect(timeouts == [500, 250, 500, 500].map { .milliseconds($0) })
+    }
 }
