@@ -45,7 +45,15 @@ struct ServiceUnitTests {
                     node.file("a.json", shellApp("web", image, "sleep 600", fields))
                 )
                 node.kill()
+                let plugin = try BackgroundProcess(
+                    "sleep",
+                    ["60"],
+                    log: "\(home)/log",
+                    environment: ["CNI_NETNS=\(state)/ns/a/net"]
+                )
+                defer { plugin.kill() }
                 try await node.start()
+                #expect(try await eventually("a plugin of the killed daemon ends") { plugin.status } != 0)
                 try await node.sctl("exec", "web.main", "--", "sh", "-ec", "touch /d/file; ip route | grep default")
                 #expect(access("\(home)/\(mode)/file", F_OK) == 0)
                 try await node.sctl("apps", "delete", "web")

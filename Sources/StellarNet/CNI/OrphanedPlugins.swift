@@ -1,4 +1,5 @@
 import Glibc
+import StellarSystem
 
 /// Plugins that outlived a killed daemon. The next daemon ends them, as they would work against its clean-up.
 enum OrphanedPlugins {
@@ -11,6 +12,8 @@ enum OrphanedPlugins {
             // No environment: the process has ended, or belongs to another user.
             guard pid != getpid(), let environment = try? FileSystem.read("/proc/\(pid)/environ") else { return false }
             guard has(environment, prefix) else { return false }
+            // A daemon with mounts of its own gets a new namespace with each start.
+            if HostMounts.areSeparate { return isSame("/proc/\(pid)/root\(directory)", directory) }
             return (try? mountNamespace(of: "\(pid)")) == own
         }
     }
@@ -20,7 +23,10 @@ enum OrphanedPlugins {
     static func end(under directory: String) throws -> Int {
         let pids = try find(under: directory)
         for pid in pids { kill(pid, SIGKILL) }
-        for _ in 0..<maximumWaits where try !find(under: directory).isEmpty { usleep(waitMicroseconds) }
+        for _ in 0..<maximumWaits {
+            if try pids.isEmpty || find(under: directory).isEmpty { break }
+            usleep(waitMicroseconds)
+        }
         return pids.count
     }
 
@@ -38,6 +44,12 @@ enum OrphanedPlugins {
             }
             return false
         }
+    }
+
+    private static func isSame(_ path: String, _ otherPath: String) -> Bool {
+        var (one, other) = (stat(), stat())
+        return stat(path, &one) == 0 && stat(otherPath, &other) == 0
+            && (one.st_dev, one.st_ino) == (other.st_dev, other.st_ino)
     }
 
     private static func mountNamespace(of process: String) throws -> UInt64 {
