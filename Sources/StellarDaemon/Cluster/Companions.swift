@@ -34,12 +34,13 @@ struct Companions: Sendable {
     /// The nodes to watch, each with the address of its API.
     static func companions(_ members: [ClusterMember]) -> [String: String] {
         guard let own = members.first(where: \.isSelf)?.name else { return [:] }
-        let others = members.filter { !$0.isSelf && $0.state == .alive }.compactMap { member in
+        let others = members.filter { !$0.isSelf && $0.state == .alive }.sorted { $0.name < $1.name }
+        var found: [String: String] = [:]
+        for member in others.filter({ $0.name > own }) + others.filter({ $0.name < own }) where found.count < count {
             let address = NodeAnnouncement(metadata: member.metadata).address
-            return address.isEmpty ? nil : (name: member.name, address: address)
-        }.sorted { $0.name < $1.name }
-        let ring = others.filter { $0.name > own } + others.filter { $0.name < own }
-        return Dictionary(ring.prefix(count).map { ($0.name, $0.address) }) { first, _ in first }
+            if !address.isEmpty { found[member.name] = address }
+        }
+        return found
     }
 
     /// Keeps a call open until it breaks, or the node is to be watched no longer.

@@ -33,13 +33,13 @@ extension AppCoordinator {
     }
 
     /// All nodes that gossip, the store or an app names.
-    func everyNode() async -> [NodeView] {
+    fileprivate func everyNode(stored: [String]) async -> [NodeView] {
         let all = await nodes()
         let met = Set(all.map(\.id))
         let assigned = book.current.apps.values.flatMap { desired in
             desired.assignment.entries.map(\.node) + desired.moves.values.map(\.from)
         }
-        return all + Set(reconciler.store.machines + assigned).subtracting(met).sorted().map(NodeView.unknown)
+        return all + Set(stored + assigned).subtracting(met).sorted().map(NodeView.unknown)
     }
 }
 
@@ -56,8 +56,11 @@ private struct Caretaker {
     private static let succession = Duration.seconds(10)
     /// An app for which nothing can be done is checked again after this time.
     private static let pause = Duration.seconds(5)
+    /// To list the nodes of the store reads the facts of all replicas. Gossip names a new node at once.
+    private static let listPeriod = Duration.seconds(15)
 
     private let apps: AppCoordinator
+    private var stored: (nodes: [String], until: Instant)?
     private var absences: NodeAbsences
     /// Since when each replica's process has been seen, by replica and node.
     private var runs: [Replica: (pid: UInt32, since: Instant)] = [:]
@@ -78,8 +81,10 @@ private struct Caretaker {
     private var store: any StorePort { apps.reconciler.store }
 
     mutating func reconcile() async {
-        let (now, all) = (apps.reconciler.clock.now, await apps.everyNode())
-        let troubled = all.filter { $0.isUnfit || store.trouble(of: $0.id) != nil }
+        let (now, all) = (apps.reconciler.clock.now, await apps.everyNode(stored: storedNodes()))
+        let troubled = all.filter {
+            $0.isUnfit || store.value(StoreBucket.nodes, NodeFacts.troubleKey($0.id).key) != nil
+        }
         absences.update(all, troubled: Set(troubled.map(\.id)), now: now)
         let places = apps.places(all, absences)
         let concerned = apps.book.current.apps.filter { isConcerned($0.value, places) }
@@ -96,6 +101,14 @@ private struct Caretaker {
         for (name, desired) in ready.sorted(by: { $0.key < $1.key }) {
             await care(for: name, desired, places, live, &room)
         }
+    }
+
+    private mutating func storedNodes() -> [String] {
+        let now = apps.reconciler.clock.now
+        if let stored, now < stored.until { return stored.nodes }
+        let nodes = store.machines
+        stored = (nodes, now + Self.listPeriod)
+        return nodes
     }
 
     /// A quick check, which most apps pass.
