@@ -125,19 +125,43 @@ actor NodeNetwork {
     func run() async {
         let claimChanges = store.changes(in: StoreBucket.network)
         let factChanges = store.changes(in: StoreBucket.nodes)
+        let changed = Alarm()
         await withDiscardingTaskGroup { group in
-            group.addTask { for await _ in claimChanges { await self.reconcile() } }
+            group.addTask { for await _ in claimChanges { changed.wake() } }
             group.addTask {
-                for await change in factChanges where Self.isAboutNetworks(change) { await self.reconcile() }
+                for await change in factChanges where Self.isAboutNetworks(change) { changed.wake() }
             }
-            // Changes from before the feeds were open.
-            group.addTask { await self.reconcile() }
+            group.addTask { await self.follow(changed) }
             group.addTask { await self.reconcileUntilConfirmed() }
             group.addTask { await self.repairPeriodically() }
             group.addTask { for await _ in self.host.overlayLosses() { await self.reconcile() } }
             group.addTask { await self.host.run() }
         }
     }
+
+    /// Begins with the changes from before the feeds were open.
+    private func follow(_ changed: Alarm) async {
+        while !Task.isCancelled {
+            await reconcile()
+            try? await Task.sleep(for: await pause)
+            await changed.wait()
+        }
+    }
+
+    /// When many nodes join at once, each would have all others rewrite their firewalls, and call all others for their
+    /// acknowledgements. So a node waits this long for more changes, and for datagrams.
+    private var pause: Duration {
+        get async {
+            min(Self.pausePerNode * max(await gossip.members().count - Self.smallCluster, 0), Self.maximumPause)
+        }
+    }
+
+    /// Nodes that need no pause.
+    private static let smallCluster = 8
+    /// About the time of one change of the firewall.
+    private static let pausePerNode = Duration.milliseconds(50)
+    /// A new node's containers need about as long to start.
+    private static let maximumPause = Duration.seconds(3)
 
     /// Whether a change is about another node's network: most are about slots.
     private static func isAboutNetworks(_ change: StoreNews) -> Bool {
@@ -150,6 +174,10 @@ actor NodeNetwork {
     private func reconcileUntilConfirmed() async {
         for await _ in unconfirmed {
             while usableSubnet == nil {
+                if case let pause = await pause, pause > .zero {
+                    try? await Task.sleep(for: pause)
+                    await reconcile()
+                }
                 await collectAcknowledgements()
                 guard (try? await Task.sleep(for: Self.confirmPeriod)) != nil else { return }
                 await reconcile()
