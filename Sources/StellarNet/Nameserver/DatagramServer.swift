@@ -51,7 +51,10 @@ final class DatagramServer {
         switch decision {
         case .drop: return nil
         case .respond(let response):
-            if isForAll, !Self.takesTurns(response) { recent.store(response, to: bytes, version: version, now: now) }
+            if isForAll, case let answers = Self.answerCount(response), answers <= 1 {
+                // Several records take turns, and a denial can depend on the host's settings.
+                recent.store(response, to: bytes, version: version, isOfZone: answers == 1, now: now)
+            }
             return response
         case .forward, .follow, .search:
             forwarded.append(Forwarded(bytes: bytes, decision: decision, peer: peer, version: isForAll ? version : nil))
@@ -79,8 +82,7 @@ final class DatagramServer {
         }
     }
 
-    /// Whether the next response has the same records in another order, as those of our replicas do.
-    private static func takesTurns(_ response: [UInt8]) -> Bool {
-        response.count > DNSHeader.byteCount && (response[6] > 0 || response[7] > 1)
+    private static func answerCount(_ response: [UInt8]) -> Int {
+        response.count > DNSHeader.byteCount ? Int(response[6]) << 8 | Int(response[7]) : 0
     }
 }

@@ -1,8 +1,11 @@
 /// Responses that were just given: many clients ask the same, and again at once.
 ///
-/// Pure. A response is given again for a second at most, so that its times to live are right, and not after a change of the zone.
+/// Pure. A response is given again until the zone changes; one of another server for a second at most, so that its times to
+/// live are right.
 struct RecentResponses {
     static let lifetime = Duration.seconds(1)
+    /// Of records of the zone, whose times to live do not count down.
+    static let zoneLifetime = Duration.seconds(60)
     /// Queries can differ in each byte, as those with cookies do (RFC 7873). A thousand names in 8 forms need less.
     static let maximumCount = 8192
 
@@ -22,11 +25,17 @@ struct RecentResponses {
     }
 
     /// Keeps a response of more than a header.
-    mutating func store(_ response: [UInt8], to query: [UInt8], version: Int, now: ContinuousClock.Instant) {
+    mutating func store(
+        _ response: [UInt8],
+        to query: [UInt8],
+        version: Int,
+        isOfZone: Bool = false,
+        now: ContinuousClock.Instant
+    ) {
         guard response.count > DNSHeader.byteCount, query.count > DNSHeader.byteCount else { return }
         if version != self.version || responses.count >= Self.maximumCount { responses = [:] }
         self.version = version
-        responses[Key(query: query)] = (response, now + Self.lifetime)
+        responses[Key(query: query)] = (response, now + (isOfZone ? Self.zoneLifetime : Self.lifetime))
     }
 
     /// A query without its id, which is in the first two bytes. An array would be hashed byte by byte.

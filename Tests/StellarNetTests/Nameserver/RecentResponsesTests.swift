@@ -17,6 +17,8 @@ import Testing
         // Not after a change of the zone, and not for long.
         #expect(recent.response(to: again, version: 2, now: now) == nil)
         #expect(recent.response(to: again, version: 1, now: now + RecentResponses.lifetime) == nil)
+        recent.store(Self.response, to: Self.query, version: 1, isOfZone: true, now: now)
+        #expect(recent.response(to: again, version: 1, now: now + RecentResponses.lifetime) != nil)
         for bytes in [[], [1], Array(Self.query.prefix(12))] as [[UInt8]] {
             recent.store(Self.response, to: bytes, version: 1, now: now)
             #expect(recent.response(to: bytes, version: 1, now: now) == nil)
