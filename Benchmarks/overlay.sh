@@ -151,5 +151,5 @@ for kind in routes vxlan wireguard; do
     done
     m=$(median "${mine[@]}") h=$(median "${hand[@]}")
     printf '%-44s %8.2f Gbit/s  by hand %.2f   ratio %s (goal: at least 0.98)\n' "overlay $kind, container to container" \
-        "$m" "$h" "$(ratio "$m" "$h")"
+        "$m" "$h" "$(paired "${mine[*]}" "${hand[*]}")"
 done
