@@ -66,6 +66,12 @@ struct Credentials: Sendable {
         return response
     }
 
+    /// Whether a certificate that passed the handshake counts no more. The handshake goes by the slowest clock of the cluster,
+    /// which is for the sake of nodes alone.
+    func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+        owner.role != .node && certificate.expiry < identity.clock.now.median || records.refuses(owner, certificate)
+    }
+
     /// Revokes all certificates and tokens of a person or program.
     func revoke(_ name: String) async throws {
         let found = all(of: name, areNodes: false)

@@ -202,11 +202,7 @@ struct AccessControl: Sendable {
         }
         let members = MembersOnly(
             cluster: access.identity.own.cluster,
-            isRevoked: { owner, certificate in
-                // The handshake goes by the slowest clock of the cluster, which is for the sake of nodes.
-                let hasExpired = owner.role != .node && certificate.expiry < access.identity.clock.now.median
-                return hasExpired || access.records.refuses(owner, certificate)
-            },
+            isRevoked: { access.credentials.refuses($0, $1) },
             isTrustedContainer: { address in
                 // Only subnets of nodes: the rest of their network may be other hosts'.
                 allowsContainers && cluster.store.subnetClaims.contains { $0.subnet.contains(address) }
