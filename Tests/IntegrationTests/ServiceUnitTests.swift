@@ -49,7 +49,7 @@ struct ServiceUnitTests {
                     "sleep",
                     ["60"],
                     log: "\(home)/log",
-                    environment: ["CNI_NETNS=\(state)/ns/a/net"]
+                    environment: ["CNI_NETNS": "\(state)/ns/a/net"]
                 )
                 defer { plugin.kill() }
                 try await node.start()
