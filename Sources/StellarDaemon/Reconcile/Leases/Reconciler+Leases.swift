@@ -29,12 +29,13 @@ extension Reconciler {
     /// Another node may run the slot soon. Its process ends, without waiting for anything.
     func leaseLost(_ loss: Leases.Loss) {
         let id = loss.slot
-        guard machines[id]?.desired != nil else { return }
+        guard machines[id] != nil else { return }
         logger.warning(
             "most nodes cannot be reached: a replica that may run once stops here",
             metadata: ["slot": "\(id)"]
         )
-        send(id) { $0.requestStop(because: "most nodes could not be reached") }
+        // One that is being removed needs the kill, too: its drain and its grace can be longer than the lease.
+        if machines[id]?.desired != nil { send(id) { $0.requestStop(because: "most nodes could not be reached") } }
         machines[id]?.withdrawn = nil
         queue.submit { [weak self, runner, leases, clock] in
             guard (try? await clock.sleep(until: loss.deadline)) != nil, await !leases.has(id), self != nil else {
