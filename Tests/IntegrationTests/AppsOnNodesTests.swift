@@ -77,10 +77,12 @@ struct AppsOnNodesTests {
             try await third.start()
             try await first.shows("demo", "running", services: 4)
             try await third.shows("demo", "running", services: 4)
-            let id = try await third.ctr("tasks", "ls", "-q").split(separator: "\n")
-            #expect(id.count == 1)
-            let process = try await third.exec(String(id[0]), "ps")
-            #expect(process.output.contains("sleep 2000"), "\(process)")
+            // Its old container runs until it is replaced.
+            try await eventually("it runs the new version") {
+                let ids = try await third.running()
+                guard ids.count == 1 else { return nil as Bool? }
+                return try await third.exec(ids[0], "ps").output.contains("sleep 2000") ? true : nil
+            }
 
             // A delete while the node is dead finishes when it returns.
             third.kill()
