@@ -81,7 +81,7 @@ unfinished_tests() {
 }
 # All failures, with the lines that belong to them.
 issues() {
-    events | awk '/^(✘|FAIL|error:)/ {show = 1; print; next} show && /^(↳|    )/ {print; next} {show = 0}' |
+    events | awk '/^(✘|FAIL|error:)/ {show = 1; print; next} show && /^(↳|  )/ {print; next} {show = 0}' |
         grep -avE '^✘ (Test run with|Suite) ' || true
     unfinished_tests | sed -n '1,40s/^/did not end: /p'
 }

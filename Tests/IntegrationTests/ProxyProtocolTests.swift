@@ -92,9 +92,12 @@ struct ProxyProtocolTests {
             try await cluster.form(["--insecure"])
             try await cluster.haveRoutes()
             try await create("web", image, [Self.endpoint("web.test")], replicas: 3, on: first)
-            try await serves("https://web.test/", on: first)
+            for node in cluster.nodes { try await serves("https://web.test/", on: node) }
             func tasks() async throws -> [String] {
-                [try await first.ctr("tasks", "ls"), try await late.ctr("tasks", "ls")]
+                let proxies = try cluster.nodes.map {
+                    try String(contentsOfFile: "\($0.stateDirectory)/proxy/caddy.pid", encoding: .utf8)
+                }
+                return proxies + [try await first.ctr("tasks", "ls"), try await late.ctr("tasks", "ls")]
             }
             let before = try await tasks()
             let command = [first.wrapper[1], program, "load", "web.test", "web.test", "50ms"]
@@ -118,9 +121,16 @@ struct ProxyProtocolTests {
             try await eventually("all nodes are secured") {
                 try await late.run("cluster", "keys", "list").output.contains("3 of 3") ? true : nil
             }
+            // Each proxy made an authority for private names. Now they learn of the oldest, in one of their passes.
+            try await Task.sleep(for: .seconds(6))
             _ = await load.stop()
             #expect(output.split(separator: "\n").last?.contains(" 0 0 ") == true, "\(output)")
             #expect(try await tasks() == before)
+            for node in cluster.nodes { try await node.sctl("proxy", "reload") }
+            try await eventually("the proxies have one authority") {
+                let files = cluster.nodes.map { "\($0.dataDirectory)/proxy/storage/pki/authorities/local/root.crt" }
+                return Set(files.map { try? String(contentsOfFile: $0, encoding: .utf8) }).count == 1 ? true : nil
+            }
         }
     }
 

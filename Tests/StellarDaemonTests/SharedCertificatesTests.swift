@@ -114,6 +114,8 @@ import Testing
                 to: Self.root
             )
             #expect(await a.certificates.synchronize() == false)
+            #expect(await b.certificates.synchronize() == false && b.storage.read(Self.root) != root)
+            await b.certificates.retry()
             #expect(await b.certificates.synchronize() == true)
             #expect(b.storage.read(Self.host) == files && b.storage.read(Self.root) == root)
             #expect(await b.certificates.synchronize() == false)

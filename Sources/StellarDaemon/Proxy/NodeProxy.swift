@@ -334,7 +334,7 @@ actor NodeProxy {
         try await caddy.checkVersion()
         try parts.prepare()
         // It finds what the other nodes have, and what they order.
-        await certificates.prepare()
+        if !hasCaddy { await certificates.prepare() }
         await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
         let configuration = try configuration()
         if !hasNames {

@@ -33,6 +33,9 @@ actor SharedCertificates {
     /// Of hosts: when their certificate was written, and from when on Caddy renews it.
     private var renewals: [String: (written: Int64, date: Int64)] = [:]
     private var locked: Set<String> = []
+    /// Another authority costs a restart of Caddy, and requests. One that ran before this daemon keeps its own: in a cluster that
+    /// was just secured, each has one.
+    private var keepsAuthority = true
 
     init(
         storage: CaddyStorage,
@@ -100,6 +103,7 @@ actor SharedCertificates {
                 guard let files = storage.read(place) else { continue }
                 changes.append(StoreChange(StoreBucket.proxy, place.path, try seal(files, place, key)))
             case .take(let place):
+                if place.kind == .authority, here[place] != nil, keepsAuthority { continue }
                 guard let files = files(of: place, keys) else { continue }
                 try storage.write(files, to: place)
                 guard place.kind == .authority else { continue }
@@ -177,7 +181,7 @@ actor SharedCertificates {
     /// Takes what the other nodes have, before Caddy starts. In a new cluster one node makes the authority for private names.
     func prepare() async {
         // An order that was under way ended with the former process.
-        orders.reset()
+        retry()
         _ = await synchronize()
         guard !(await keys().isEmpty) else { return }
         let end = ContinuousClock.now + Self.authorityLimit
@@ -237,8 +241,11 @@ actor SharedCertificates {
         }
     }
 
-    /// Orders again what failed before.
-    func retry() { orders.reset() }
+    /// Orders again what failed before, and accepts the authority of the other nodes.
+    func retry() {
+        orders.reset()
+        keepsAuthority = false
+    }
 
     /// From when on Caddy orders a certificate for a host, in seconds since 1970.
     private func renewal(of host: String, _ authority: String) -> Int64 {
