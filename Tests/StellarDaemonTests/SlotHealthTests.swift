@@ -82,6 +82,8 @@ import Testing
         for _ in 1...2 { try world.check(.unhealthy("dead")) }
         #expect(world.timers.isEmpty && !world.machine.status.isServing)
         #expect(world.machine.status.healthReason == "dead; it is not restarted: the restart policy is never")
+        for _ in 1...2 { try world.check(.unhealthy("worse")) }
+        #expect(world.machine.status.healthReason == "worse; it is not restarted: the restart policy is never")
         try world.check(.healthy)
         #expect(world.machine.status.isServing && world.machine.status.healthReason.isEmpty)
     }

@@ -51,6 +51,8 @@ struct CommandTests {
             // What hangs is killed, with all that it started.
             let hung = try await run("echo so far; sleep 4321 & sleep 4321", in: shop, timeout: .milliseconds(500))
             #expect(hung == CommandResult(status: nil, output: "so far\n"))
+            let late = try await run("trap '' TERM; sleep 2; exit 0", in: shop, timeout: .milliseconds(300))
+            #expect(late.status == nil)
             #expect(try await run("sleep 4321 & exit 0", in: shop).status == 0)
             #expect(try await processes("sleep 4321", in: shop) == 0)
             #expect(try await processes("sleep 1000", in: shop) == 1)

@@ -10,6 +10,10 @@ extension SlotMachine {
         var number: Int
         /// The restart that follows if it stays unhealthy, with what the restarts will have come to.
         var restart: (timer: Int, tracker: RestartTracker<Instant>)?
+        /// Why no restart follows, in words.
+        var note = ""
+
+        func reason(_ output: String) -> String { [output, note].filter { !$0.isEmpty }.joined(separator: "; ") }
     }
 
     /// Begins to check a process, or goes on with it. What is known of its health holds until a check says otherwise.
@@ -45,15 +49,15 @@ extension SlotMachine {
         case .unhealthy(let words):
             checks.tracker.checked(isHealthy: false, now: now.instant)
             reason = words
-        case .unknown: reason = status.healthReason
+        case .unknown: break
         }
         checks.number = newTimer()
         let health = checks.tracker.health
-        if health == .healthy { checks.restart = nil }
+        if health == .healthy { (checks.restart, checks.note) = (nil, "") }
         self.checks = checks
         // Each output may be another one, and goes to all nodes: after 1, 2, 4, 8 … failures.
-        let isNews = health == .starting && checks.tracker.failures.nonzeroBitCount == 1
-        if health != before || isNews { status.healthReason = reason }
+        let isNews = health != .healthy && !reason.isEmpty && checks.tracker.failures.nonzeroBitCount == 1
+        if health != before || isNews { status.healthReason = checks.reason(reason) }
         let next = now.instant + checks.tracker.pause
         let again = SlotEffect.check(checks.number, checks.tracker.check, status.address, at: next)
         guard health != before else { return [again] }
@@ -68,8 +72,8 @@ extension SlotMachine {
         var tracker = tracker ?? RestartTracker(policy: policy)
         switch tracker.exited(.init(status: Self.unknownStatus), at: now.instant) {
         case .leave(let why):
-            let words = "it is not restarted: \(why)"
-            status.healthReason = status.healthReason.isEmpty ? words : "\(status.healthReason); \(words)"
+            checks?.note = "it is not restarted: \(why)"
+            status.healthReason = checks?.reason(status.healthReason) ?? ""
             return []
         case .restart(let moment):
             let timer = newTimer()
