@@ -158,7 +158,7 @@ extension Reconciler {
 
     private func observe(_ slot: Slot, isBegun: Bool) async throws -> SlotObservation {
         let container = try await runner.runtime.container(slot.id)
-        if slot.service.runsOnce { try await claim(slot, isRunning: container?.task?.isAlive == true) }
+        try await claim(slot, isRunning: container?.task?.isAlive == true)
         if let old = container?.labels, old.dictionary != slot.service.labels.dictionary,
             container?.specification == SpecificationHash(of: slot.service)
         {

@@ -95,7 +95,7 @@ actor Reconciler {
             ?? Leases(own: node.id, book: LeaseBook(clock: clock), others: NoOtherNodes(), nodes: { [] }, clock: clock)
         self.clock = clock
         var runner = runner
-        runner.permit = { [leases = self.leases] slot in if slot.service.runsOnce { try await leases.check(slot.id) } }
+        runner.permit = { [leases = self.leases] in try await Self.permit($0, book.current, leases) }
         self.runner = runner
         start = clock.now
         self.logger = logger

@@ -138,6 +138,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         let life = SimulatedLife(index, executor, disk)
         lives[index] = life
         outages[index] = time
+        hosts[index].runsOnce = { [unowned self] id in runsOnce(id, as: index) }
         hosts[index].startedOnce = { [unowned self] id in startedOnce(id, on: index) }
         let metadata =
             (try? NodeAnnouncement(address: node(index).address, labels: node(index).labels).metadata().bytes) ?? []

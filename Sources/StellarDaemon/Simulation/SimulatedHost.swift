@@ -10,6 +10,12 @@ struct HostFaults: Sendable {
     /// The probability that a step takes up to ``slowest``.
     var slowness = 0.0
     var slowest = Duration.seconds(8)
+    /// By their names, steps that take this much longer.
+    var delays: [String: Duration] = [:]
+    /// The names of steps that always fail.
+    var broken: Set<String> = []
+    /// Replicas with this argument fail all their health checks.
+    var sickArgument: String?
     /// The probability that the event of an exit is lost.
     var lostEvents = 0.0
     /// The probability that a health check fails.
@@ -45,6 +51,8 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
     var allocate: @Sendable (String) async throws -> IPv4Address = { _ in throw HostFault(description: "no daemon") }
     /// The time of the daemon that runs.
     var clock: @Sendable (Duration) async throws -> Void = { _ in }
+    /// Whether the daemon knows that a replica may run on one node at most.
+    var runsOnce: (String) -> Bool = { _ in false }
     /// A replica that may run on one node at most has been started here.
     var startedOnce: (String) -> Void = { _ in }
     /// An address that two namespaces had at once.
@@ -85,8 +93,9 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
     // MARK: Steps
 
     private func step<R>(_ name: String, _ body: () throws -> R) async throws -> R {
+        if let delay = faults.delays[name] { try await clock(delay) }
         try await wait()
-        if chance(faults.failure) { throw HostFault(description: "\(name) failed") }
+        if chance(faults.failure) || faults.broken.contains(name) { throw HostFault(description: "\(name) failed") }
         let result = try body()
         try await wait()
         if chance(faults.lie) { throw HostFault(description: "\(name) timed out") }
@@ -187,6 +196,8 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
     }
 
     func startTask(_ id: ContainerID) async throws {
+        // The daemon cannot take back this call when it learns more.
+        let needsLease = runsOnce(id.description)
         try await step("start") {
             let id = id.description
             guard let container = containers[id], container.pid != nil, container.exitStatus == nil else {
@@ -194,7 +205,7 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
             }
             guard attached[id] != nil else { throw HostFault(description: "start: \(id) has no network") }
             containers[id]?.isRunning = true
-            if container.service.runsOnce { startedOnce(id) }
+            if needsLease { startedOnce(id) }
         }
     }
 
@@ -274,7 +285,8 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
 
     func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeFinding {
         guard (try? await wait()) != nil else { return .unknown }
-        return chance(faults.sickness) ? .unhealthy("it is sick") : .healthy
+        let isSick = containers["\(id)"]?.service.process.args.contains { $0 == faults.sickArgument } ?? false
+        return chance(faults.sickness) || isSick ? .unhealthy("it is sick") : .healthy
     }
 
     // MARK: ProcessPort

@@ -46,9 +46,9 @@ extension ClusterSimulation {
     }
 
     /// Whether a node knows that a replica is to run once: a newer command may have changed that, and is on its way.
-    private func runsOnce(_ id: String, as index: Int) -> Bool {
+    func runsOnce(_ id: String, as index: Int) -> Bool {
         guard let id = ContainerID(id), let daemon = lives[index]?.daemon else { return false }
-        return daemon.reconciler.book.current.apps[id.app]?.placed.service(of: id)?.runsOnce ?? false
+        return daemon.reconciler.book.current.serviceThatRunsOnce(id) != nil
     }
 
     /// After a daemon was away, it has a lease's term to find out.

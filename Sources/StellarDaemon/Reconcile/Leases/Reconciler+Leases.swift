@@ -6,9 +6,25 @@ import StellarSystem
 extension Reconciler {
     /// Returns when a slot may run here, or goes on here.
     func claim(_ slot: Slot, isRunning: Bool) async throws {
+        guard slot.service.runsOnce else {
+            // An earlier version may have needed one.
+            if await leases.has(slot.id), book.current.serviceThatRunsOnce(slot.id) == nil {
+                await leases.release(slot.id)
+            }
+            return
+        }
         let term = slot.service.leaseTerm
         guard !isRunning else { return await leases.resume(slot.id, term: term) }
         try await leases.acquire(slot.id, term: term)
+    }
+
+    /// The last check before a process starts. The steps before it may have taken long, and the app may have changed meanwhile.
+    static func permit(_ slot: Slot, _ book: AppBook, _ leases: Leases) async throws {
+        if slot.service.runsOnce {
+            try await leases.check(slot.id)
+        } else if let service = book.serviceThatRunsOnce(slot.id) {
+            try await leases.acquire(slot.id, term: service.leaseTerm)
+        }
     }
 
     /// Answers another node that asks for slots. One whose process is still here is not free, whatever the rules were when it was
@@ -43,6 +59,13 @@ extension Reconciler {
             }
             runner.processes.kill(id)
         }
+    }
+}
+
+extension AppBook {
+    /// The form of a replica; nil if it may run twice.
+    func serviceThatRunsOnce(_ id: ContainerID) -> Service? {
+        apps[id.app]?.placed.service(of: id).flatMap { $0.runsOnce ? $0 : nil }
     }
 }
 

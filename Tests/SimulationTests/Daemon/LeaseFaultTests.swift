@@ -1,0 +1,48 @@
+import StellarCore
+import Testing
+
+@testable import StellarDaemon
+
+/// Replicas that run once, or did, on a node that is cut off.
+struct LeaseFaultTests {
+    private static let once = #""availability": "once""#
+
+    @Test(arguments: ClusterSimulation.seeds) func aReplicaThatIsBeingRemovedIsKilled(seed: UInt64) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", Self.once)
+            cluster.hosts[1].faults.delays["stop"] = .seconds(100)
+            cluster.command(seconds: 5) { try await $0.delete("shop") { _ in } }
+            let before = cluster.counts[1]
+            cluster.cutOff(1)
+            cluster.run(for: .seconds(25))
+            return [before, cluster.counts[1]]
+        }
+        #expect(found == [1, 0])
+    }
+
+    @Test(arguments: ClusterSimulation.seeds, [false, true]) func aStartOfAnEarlierVersionNeedsALease(
+        seed: UInt64,
+        isCutOff: Bool
+    ) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1")
+            cluster.hosts[1].faults.delays["making a namespace"] = .seconds(60)
+            for id in cluster.hosts[1].running { cluster.endProcess(id, on: 1, status: 1) }
+            cluster.run(for: .seconds(10))
+            try cluster.deploy("1", Self.once, seconds: 10)
+            if isCutOff { cluster.cutOff(1) }
+            return cluster.run(within: .seconds(60), every: .milliseconds(100)) { cluster.counts[1] > 0 }
+        }
+        #expect(found != isCutOff)
+    }
+
+    @Test(arguments: ClusterSimulation.seeds) func aReplicaThatMayRunTwiceByNowGoesOn(seed: UInt64) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", Self.once)
+            try cluster.deploy("1")
+            cluster.cutOff(1)
+            return cluster.run(within: .seconds(30), every: .milliseconds(20)) { cluster.counts[1] == 0 }
+        }
+        #expect(!found)
+    }
+}

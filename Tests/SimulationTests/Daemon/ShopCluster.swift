@@ -1,0 +1,63 @@
+import StellarCore
+import StellarSimulation
+import StellarTestKit
+
+@testable import StellarDaemon
+
+/// A simulated cluster with one app, `shop`, for tests of one fault each. The argument of its processes is its version.
+extension ClusterSimulation {
+    /// More in `make soak`.
+    static let seeds: ClosedRange<UInt64> = 1...Soak.either(1, long: 20)
+
+    /// Runs a body on three nodes that grant leases. It has a thread of its own, so it returns what the test checks.
+    static func with<Result: Sendable>(
+        _ seed: UInt64,
+        _ body: @escaping @Sendable (ClusterSimulation) throws -> Result
+    ) async throws -> Result {
+        try await inOwnThread { directory in
+            let cluster = ClusterSimulation(seed: seed, directory: directory)
+            defer { cluster.end() }
+            for _ in 0..<3 { cluster.add() }
+            cluster.run(for: .seconds(120))
+            return Swift.Result { try body(cluster) }
+        }.get()
+    }
+
+    /// Gives a command, and lets time pass.
+    func command(on node: Int = 0, seconds: Int = 40, _ body: @escaping @Sendable (AppCoordinator) async throws -> Void)
+    {
+        guard let life = lives[node], let apps = life.daemon?.apps else { return }
+        task(life) { try? await body(apps) }
+        run(for: .seconds(seconds))
+    }
+
+    /// - Parameter fields: more of the service, in JSON.
+    func deploy(_ version: String, _ fields: String = "", replicas: Int = 3, on node: Int = 0, seconds: Int = 40) throws
+    {
+        let text = """
+            {"name": "shop", "services": [{"name": "web", "image": "shop", "replicas": \(replicas), "restart": true,
+             "process": {"args": ["\(version)"]}\(fields.isEmpty ? "" : ", " + fields)}]}
+            """
+        let app = try AppFile.decode(JSONReader.read(Array(text.utf8), maximumSize: .max))
+        command(on: node, seconds: seconds) { try await $0.create(app) { _ in } }
+    }
+
+    /// Of all replicas that run.
+    var versions: [String] {
+        hosts.flatMap { host in host.running.flatMap { host.containers[$0]?.service.process.args ?? [] } }.sorted()
+    }
+
+    /// How many replicas each node runs.
+    var counts: [Int] { hosts.map(\.running.count) }
+
+    /// The first node that runs a replica.
+    var home: Int { counts.firstIndex { $0 > 0 } ?? 0 }
+
+    var rollout: Rollout.State? {
+        up.first.flatMap { lives[$0]?.daemon?.apps.book.current.apps["shop"]?.rollout?.state }
+    }
+
+    func setSick(_ version: String) { for host in hosts { host.faults.sickArgument = version } }
+    func cutOff(_ node: Int) { gossip.network.groups[node] = 1 }
+    func reconnect() { gossip.network.groups = [:] }
+}
