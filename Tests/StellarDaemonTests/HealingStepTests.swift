@@ -65,7 +65,8 @@ struct HealingStepTests {
         for place in [
             Healing.Place(presence: Healing.returnLimit), Healing.Place(presence: .seconds(9), schedule: .draining),
         ] {
-            let kept = step(moved, ["c": place])
+            let steady = Healing.Place(presence: Healing.returnLimit)
+            let kept = step(moved, ["a": steady, "b": steady, "c": place])
             #expect(kept.moves.isEmpty && kept.assignment == moved.assignment)
         }
     }

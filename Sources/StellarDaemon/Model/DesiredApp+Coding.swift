@@ -43,6 +43,7 @@ extension DesiredApp {
         if let time = move.failedSince { members.add("failed_since", .number(String(time))) }
         if !move.base.isEmpty { members.add("base", .string(move.base)) }
         if !move.driver.isEmpty { members.add("driver", .string(move.driver)) }
+        members.add("tried", strings: move.tried.sorted())
         return members.node
     }
 
@@ -124,6 +125,7 @@ extension DesiredApp {
             }
             if case .string(let base)? = try? member.node.stored("base").value { moves[id]?.base = base }
             if case .string(let driver)? = try? member.node.stored("driver").value { moves[id]?.driver = driver }
+            moves[id]?.tried = strings(member.node, "tried")
         }
         return moves
     }

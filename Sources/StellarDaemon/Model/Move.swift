@@ -35,6 +35,8 @@ struct Move: Sendable, Hashable {
     var failedSince: Int64?
     /// The version of the app that a caretaker's decision is based on, as `apps history` names it.
     var base = ""
+    /// Earlier targets, which could not start the replica.
+    var tried: Set<String> = []
 
     /// Whether it only says why the replica is where it is: another move may take its place.
     var isOver: Bool { reason == .lost && runsOn == .target }

@@ -157,6 +157,13 @@ private struct Caretaker {
             places: places,
             input: input,
             works: { working.contains(Replica(id: $0, node: $1)) },
+            cannotStart: { [store, runs] id, node in
+                guard let fact = store.fact(of: id, on: node), let run = runs[Replica(id: id, node: node)] else {
+                    return false
+                }
+                return fact.state == .known(.failed) && fact.isOver != true
+                    && clock.now - run.since >= Healing.failureLimit
+            },
             isGone: { [store] in store.fact(of: $0, on: $1) == nil },
             isBeingCopied: { [apps] move in
                 move.driver == apps.own.id ? apps.moving.contains(name) : live.contains(move.driver)

@@ -36,7 +36,9 @@ extension AppCoordinator {
         var found: [ScheduledReplica] = []
         for (app, desired) in book.current.apps.sorted(by: { $0.key < $1.key }) {
             let placed = desired.placed
-            let ids = Set(desired.ids(on: name) + desired.assignment.slots(on: name)).sorted()
+            // One that stops first has not moved before it works elsewhere.
+            let leaving = desired.moves.filter { $0.value.from == name && $0.value.reason == .drained }.keys
+            let ids = Set(desired.ids(on: name) + desired.assignment.slots(on: name)).union(leaving).sorted()
             guard !ids.isEmpty else { continue }
             let input = await input(all, excluding: [], app: app)
             for id in ids {

@@ -37,10 +37,15 @@ struct Healing {
     /// A node that is back, and on which a replica does not come to work in this time, does not get it again.
     static let returnLimit = Duration.seconds(600)
 
+    /// A replica that a node cannot start for this time goes to another one. The node has tried several times by then.
+    static let failureLimit = Duration.seconds(20)
+
     var places: [String: Place]
     var input: PlacementInput
     /// Whether a replica works on a node.
     var works: (ContainerID, String) -> Bool
+    /// Whether a node has been unable to start a replica for ``failureLimit``.
+    var cannotStart: (ContainerID, String) -> Bool = { _, _ in false }
     /// Whether nothing of a replica is left on a node.
     var isGone: (ContainerID, String) -> Bool
     /// Whether the volumes of a replica are being copied to its new node.
@@ -63,7 +68,9 @@ struct Healing {
                 continue
             }
             replaceLost(slots, of: service, in: &next)
-            if next.rollout?.state != .running { drain(slots, of: service, in: &next) }
+            guard next.rollout?.state != .running else { continue }
+            drain(slots, of: service, in: &next)
+            for (id, _) in slots { redirect(id, of: service, in: &next) }
         }
         if next.rollout == nil { complete(&next) }
         return next
@@ -96,7 +103,8 @@ struct Healing {
             // Until then, the move says why the replica is where it is.
             if source.absence == nil { app.moves[id] = nil }
         case .lost:
-            if source.schedule != nil || source.presence >= Self.returnLimit {
+            // After a split, the node that this one has missed may be the target.
+            if source.schedule != nil || min(source.presence, place(target).presence) >= Self.returnLimit {
                 app.moves[id] = nil
             } else if app.app.service(named: id.service)?.onReturn == .keepReplacement, works(id, target) {
                 app.moves[id]?.runsOn = .target
@@ -113,6 +121,26 @@ struct Healing {
                 app.moves[id]?.runsOn = .target
             }
         }
+    }
+
+    /// Gives a move another target where the replica does not start: the image may be for another platform, or its registry is down
+    /// and only some nodes have it. Each node is tried once.
+    private mutating func redirect(_ id: ContainerID, of service: Service, in app: inout DesiredApp) {
+        guard var move = app.moves[id], let target = app.assignment[id], cannotStart(id, target), room > 0,
+            service.reasonToStay == nil, !service.runsOnce || hasMajority
+        else { return }
+        if move.reason != .lost, place(move.from).schedule != .draining {
+            (app.assignment[id], app.moves[id]) = (move.from, nil)
+            return
+        }
+        move.tried.insert(target)
+        move.since = now
+        var input = input
+        input.unavailable += input.nodes.filter { move.tried.contains($0.id) }
+        input.nodes.removeAll { move.tried.contains($0.id) }
+        guard let node = app.nodes(for: [id], of: service, input)[id] else { return }
+        (app.assignment[id], app.moves[id]) = (node, move)
+        room -= 1
     }
 
     // MARK: Lost nodes

@@ -1,0 +1,98 @@
+import StellarCore
+import Testing
+
+@testable import StellarDaemon
+
+/// Healing on whole daemons, with one fault each.
+struct HealingFaultTests {
+    @Test(arguments: ClusterSimulation.seeds, 0..<3) func replicasReturnAfterASplitOfAnOldCluster(
+        seed: UInt64,
+        side: Int
+    ) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", seconds: 600)
+            cluster.cutOff(side)
+            // So its decision is the later one.
+            cluster.pause(side, for: .seconds(35))
+            cluster.run(for: .seconds(100))
+            cluster.reconnect()
+            cluster.run(for: .seconds(120))
+            return cluster.counts
+        }
+        #expect(found == [1, 1, 1])
+    }
+
+    @Test(arguments: ClusterSimulation.seeds, [1, 2]) func aReplicaLeavesANodeThatCannotStartIt(
+        seed: UInt64,
+        full: Int
+    ) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", replicas: 1)
+            cluster.hosts[(cluster.home + full) % 3].faults.broken = ["pull"]
+            cluster.powerOff(cluster.home)
+            cluster.run(for: .seconds(90))
+            return cluster.versions
+        }
+        #expect(found == ["1"])
+    }
+
+    @Test(arguments: ClusterSimulation.seeds) func anUncordonBringsBackWhatStartsNowhereElse(seed: UInt64) async throws
+    {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", #""update": {"order": "stop_first"}"#, replicas: 1)
+            let home = cluster.home
+            for host in cluster.hosts { host.faults.broken = ["pull"] }
+            return [NodeSchedule.draining, nil].map { schedule in
+                cluster.schedule(home, schedule)
+                cluster.run(for: .seconds(80))
+                return cluster.counts[home]
+            }
+        }
+        #expect(found == [0, 1])
+    }
+
+    @Test(arguments: ClusterSimulation.seeds, [0, 1]) func aPersonAndACaretakerActAtTheSameMoment(
+        seed: UInt64,
+        node: Int
+    ) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1")
+            cluster.powerOff(2)
+            // Until one node has the caretaker's decision.
+            _ = cluster.run(within: .seconds(60), every: .milliseconds(1)) {
+                cluster.lives.contains { $0?.daemon?.apps.book.current.apps["shop"]?.moves.isEmpty == false }
+            }
+            try cluster.deploy("2", replicas: 4, on: node, seconds: 90)
+            return cluster.versions
+        }
+        #expect(found == ["2", "2", "2", "2"])
+    }
+
+    @Test(arguments: ClusterSimulation.seeds) func clocksAnHourWrongChangeNoTime(seed: UInt64) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            cluster.clockErrors = [0: 3600, 1: -3600]
+            try cluster.deploy("1")
+            try cluster.deploy("2", on: 1)
+            cluster.powerOff(2)
+            return (0..<2).map { _ in
+                cluster.run(for: .seconds(22))
+                return cluster.versions
+            }
+        }
+        #expect(found == [["2", "2"], ["2", "2", "2"]])
+    }
+
+    @Test(arguments: ClusterSimulation.seeds) func aNodeReturnsAfterAnHourWithAnOldVersion(seed: UInt64) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1")
+            cluster.crash(2)
+            cluster.run(for: .seconds(60))
+            try cluster.deploy("2", seconds: 3600)
+            let before = cluster.versions
+            cluster.restart(2)
+            cluster.run(for: .seconds(60))
+            return [before, cluster.versions]
+        }
+        #expect(found == [["1", "2", "2", "2"], ["2", "2", "2"]])
+    }
+}
