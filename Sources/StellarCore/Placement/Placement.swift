@@ -154,6 +154,8 @@ public struct PlacementInput: Sendable, Hashable {
     package var imagesWithVolumes: Set<String> = []
     /// Those of ``unavailable`` whose replicas work: people keep new ones away from them.
     package var cordoned: Set<String> = []
+    /// Those of ``unavailable`` that can be reached.
+    package var responding: Set<String> = []
     /// Whether a global service leaves out nodes without room, instead of failing.
     package var skipsFullNodes = false
     /// The app before. Where a service needs more memory than then, its replicas stay only on nodes that have it.

@@ -141,6 +141,7 @@ extension AppCoordinator {
         input.cordoned = Set(all.filter { $0.isAvailable && store.schedule(of: $0.id) != nil }.map(\.id)).subtracting(
             excluded
         )
+        input.responding = Set(unavailable.filter(\.isAvailable).map(\.id))
         input.before = app.flatMap { book.current.apps[$0]?.app }
         input.homes = app.map { reconciler.store.homes(of: $0) } ?? [:]
         input.takenPorts = PortTable.taken(by: book.current.apps.values, without: app)

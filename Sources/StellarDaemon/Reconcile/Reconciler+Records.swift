@@ -19,8 +19,8 @@ extension Reconciler {
     func commit(_ name: String, _ desired: DesiredApp?) async throws -> AppRecord {
         var desired = desired
         desired?.requester = Requester.name
-        let history = AppHistory.changes(name, desired, store)
         let previous = book.current.apps[name]
+        let history = AppHistory.abandoned(previous, for: desired, store) + AppHistory.changes(name, desired, store)
         let entry = try await write(name, desired, [StoreChange(StoreBucket.apps, name, desired?.encoded)] + history)
         return applied(desired, after: previous, AppRecord(command: entry))
     }

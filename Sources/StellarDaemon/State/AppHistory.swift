@@ -55,6 +55,14 @@ enum AppHistory {
         return [StoreChange(key, form.encoded)]
     }
 
+    /// The same where a command takes the place of a form that not all replicas have: it never ran as a whole.
+    static func abandoned(_ previous: DesiredApp?, for next: DesiredApp?, _ store: any StorePort) -> [StoreChange] {
+        guard let previous, let next, let rollout = previous.rollout, previous.rollbackReason.isEmpty,
+            AppForm.id(of: previous.app, previous.images) != AppForm.id(of: next.app, next.images)
+        else { return [] }
+        return failed(previous, rollout.reason.isEmpty ? "its rollout was not completed" : rollout.reason, store)
+    }
+
     private static func entries(_ name: String, _ store: any StorePort) -> [StoreEntry] {
         store.entries(StoreBucket.history, prefix: name + "/").sorted { $0.stamp > $1.stamp }
     }

@@ -86,7 +86,7 @@ extension AppCoordinator {
     /// The rollouts that this node is to drive.
     private func ownRollouts() async -> [(String, AppVersion)] {
         let book = book.current
-        let live = await nodes().filter(\.isAvailable).map(\.id)
+        let live = await nodes().filter { $0.isAvailable && !$0.isUnfit }.map(\.id)
         return book.apps.compactMap { name, desired in
             guard desired.rollout?.state == .running, let version = book.versions[name] else { return nil }
             let last = version.turn?.origin ?? version.origin

@@ -88,6 +88,9 @@ extension DesiredApp {
             where services.contains(service) {
                 guard let service = next.app.service(named: service) else { continue }
                 var replicas = RolloutTurn.Replicas(slots, old: old, broken: broken, available: available)
+                replicas.hasNodeInTrouble = slots.contains {
+                    input.responding.contains($0.node) && !available.contains($0.node)
+                }
                 if !startsFirst(service) { replicas.lost = [] }
                 let turn = RolloutTurn(service, replicas, startsFirst: addsReplicas && startsFirst(service))
                 numbers[service.name] = turn.numbers(of: slots.map(\.slot))

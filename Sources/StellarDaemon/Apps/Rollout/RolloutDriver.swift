@@ -73,6 +73,10 @@ struct RolloutDriver {
             if shared?.version != version {
                 failures = await share(desired, version)
                 try Task.checkCancellation()
+                // The way back has a deadline of its own.
+                if shared?.desired.rollbackReason != desired.rollbackReason {
+                    gate = RolloutGate(now: apps.reconciler.clock.now)
+                }
                 (shared, replicas, occasion) = ((desired, version), desired.changed, .noticed)
                 continue
             }

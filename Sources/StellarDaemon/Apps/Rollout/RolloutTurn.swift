@@ -18,6 +18,8 @@ struct RolloutTurn: Sendable, Hashable {
         var old: [ContainerID] = []
         /// Old ones whose nodes cannot be reached.
         var unavailable: [ContainerID] = []
+        /// Whether some of ``unavailable`` would change at once: their nodes respond, and only take no further replicas.
+        var hasNodeInTrouble = false
         /// Those of ``new`` whose nodes cannot be reached any more, and that other nodes can run instead.
         var lost: [ContainerID] = []
     }
@@ -38,10 +40,14 @@ struct RolloutTurn: Sendable, Hashable {
         replicas.new.removeAll(where: givenUp.contains)
         let most = service.update.maxParallel
         let surplus = replicas.new.count + old.count + unavailable.count - service.replicas
-        if old.isEmpty {
-            // The new form has proved itself: they get it as soon as their nodes are back.
-            replaced = Array(unavailable.prefix(max(0, service.replicas - replicas.new.count)))
-            removed = Array(unavailable.dropFirst(replaced.count))
+        if old.isEmpty, replicas.new.isEmpty, startsFirst, service.replicas > 0 {
+            // Without a replica that the gate sees, any form would pass.
+            added = min(most, service.replicas)
+        } else if old.isEmpty {
+            // They get the new form as soon as their nodes are back.
+            let changing = replicas.hasNodeInTrouble ? unavailable.prefix(most) : unavailable[...]
+            replaced = Array(changing.prefix(max(0, service.replicas - replicas.new.count)))
+            removed = Array(changing.dropFirst(replaced.count))
         } else if startsFirst {
             let room = min(most, old.count)
             if surplus < room {
