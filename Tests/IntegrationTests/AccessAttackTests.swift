@@ -17,6 +17,17 @@ struct AccessAttackTests {
         return try await laptop.inside(environment + [BuiltProduct.path("sctl")] + arguments)
     }
 
+    /// Returns when the call has its first event.
+    private func followEvents(on laptop: StellarCluster.Node) async throws -> BackgroundProcess {
+        let environment = ["env", "HOME=\(laptop.directory)", "XDG_CONFIG_HOME=", "STELLAR_CONTEXT=default"]
+        let command = laptop.wrapper + environment + [BuiltProduct.path("sctl"), "events", "-f"]
+        let process = try BackgroundProcess(command[0], Array(command.dropFirst()), log: "\(laptop.directory)/events")
+        try await eventually("the call is open") {
+            try String(contentsOfFile: process.log, encoding: .utf8).contains("Access/Grant") ? true : nil
+        }
+        return process
+    }
+
     /// The status of an empty call of each method.
     private func codes(
         _ methods: [RPCMethod],
@@ -82,6 +93,11 @@ struct AccessAttackTests {
             let login = try await node.sctl("cluster", "token", "create", "--role", "admin", "--name", "alice")
             try await Task.sleep(for: .seconds(1))
             for token in [late, login] { try await ask(["--join", token], until: "the token is unknown") }
+            // With a token, a host founds no cluster.
+            host.flags = ["--join", late]
+            try host.launch()
+            try await eventually("it needs a peer") { host.logs("with --peer") ? true : nil }
+            host.kill()
             try await ask(["--node-name", node.name], until: "there is a live node")
             for (mode, text) in [
                 ("approve", "waiting to be admitted"), ("token", "only with a token"), ("window", nil),
@@ -163,12 +179,12 @@ struct AccessAttackTests {
             }
             let rewritten = try await ChildProcess.check("python3", ["-c", Self.rewrite, grant()])
             #expect(try await sctl(on: laptop, "login", laptop.file("other", rewritten)).status == 0)
-            async let open = sctl(on: laptop, "events", "-f")
-            try await Task.sleep(for: .seconds(2))
+            let open = try await followEvents(on: laptop)
+            defer { open.kill() }
             try await eventually("another node revokes it") {
                 try await second.run("cluster", "access", "revoke", "eve").status == 0 ? true : nil
             }
-            #expect(try await open.status != 0)
+            _ = try await eventually("the call ends") { open.status }
             #expect(try await sctl(on: laptop, "cluster", "nodes").status == Self.refused)
             #expect(try await sctl(on: laptop, "login", grant()).status == 0)
         }
@@ -191,6 +207,44 @@ struct AccessAttackTests {
             try await cluster.heal()
             try await cluster.seeEachOther()
             #expect(try await keys() == new && new.count == 1)
+        }
+    }
+
+    @Test func anOpenCallEndsWithItsLogin() async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.start()
+            let login = try await node.sctl("cluster", "access", "grant", "eve", "--role", "view", "--ttl", "15s")
+            #expect(try await sctl(on: laptop, "login", laptop.file("eve", login)).status == 0)
+            let open = try await followEvents(on: laptop)
+            defer { open.kill() }
+            _ = try await eventually("the call ends", within: .seconds(90)) { open.status }
+        }
+    }
+
+    @Test func aRotationHidesNoLoginAndStrandsNoHost() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (node, host, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            try await node.start()
+            try await node.sctl("cluster", "admission", "close")
+            host.flags = ["--peer", node.address]
+            try host.launch()
+            try await eventually("a host waits") { host.logs("waiting to be admitted") ? true : nil }
+            func grant(_ name: String) async throws -> String {
+                try laptop.file(name, await node.sctl("cluster", "access", "grant", name, "--role", "admin"))
+            }
+            func certificate() throws -> String {
+                try String(contentsOfFile: "\(node.dataDirectory)/pki/node.pem", encoding: .utf8)
+            }
+            let (before, old) = (try certificate(), try await grant("alice"))
+            async let rotation = node.run("cluster", "rotate")
+            try await eventually("the new authority signs") { try certificate() != before ? true : nil }
+            let new = try await grant("eve")
+            #expect(try await rotation.status == 0)
+            try await node.sctl("cluster", "access", "revoke", "eve")
+            for login in [old, new] { #expect(try await sctl(on: laptop, "login", login).status != 0) }
+            try await node.sctl("cluster", "admission", "open", "1m")
+            try await node.sees([(host, "alive")])
         }
     }
 }

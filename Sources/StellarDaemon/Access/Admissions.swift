@@ -82,6 +82,9 @@ final class Admissions: Sendable {
         }
         // Another host can have taken the name while this one waited.
         try await check(hello.name)
+        guard try identity.authority.certificate == authority.certificate else {
+            throw AccessError(.aborted, "the cluster has a new authority, and so this host gets a new code")
+        }
         logger.notice(
             "admitted a node",
             metadata: ["node": "\(hello.name)", "address": "\(address)", "reason": "\(reason)"]
@@ -168,7 +171,8 @@ final class Admissions: Sendable {
     }
 
     private func check(_ name: String) async throws {
-        guard name != identity.own.name, await state(name) != .alive else {
+        // A suspect one may refute it, and would have lost its key for good.
+        guard name != identity.own.name, ![.alive, .suspect].contains(await state(name)) else {
             throw AccessError(
                 .alreadyExists,
                 "there is a live node named \(name); if this host takes its place, it is admitted when the other one is dead, or else "

@@ -36,6 +36,8 @@ struct AuthorityRotation: Sendable {
         }
         let identity = credentials.identity
         let new = try CertificateAuthority.make(cluster: identity.own.cluster)
+        // One that is granted from now on may be of the new authority: it stays in the list, where people can revoke it.
+        let logins = credentials.records.allCredentials().filter { $0.role != AccessRole.node.rawValue }
         for step in [Step.accept, .use, .finish] {
             let request = PeerNodeChangeAuthorityRequest.with {
                 ($0.step, $0.certificate, $0.key) = (step, new.certificate, new.key)
@@ -50,9 +52,7 @@ struct AuthorityRotation: Sendable {
             try await Task.sleep(for: Self.pause)
         }
         for token in credentials.records.allTokens() { try await credentials.records.setToken(token.id, nil) }
-        for credential in credentials.records.allCredentials() where credential.role != AccessRole.node.rawValue {
-            try await credentials.records.remove(credential)
-        }
+        for login in logins { try await credentials.records.remove(login) }
     }
 
     /// This node's share of a step.

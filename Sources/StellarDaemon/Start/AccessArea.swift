@@ -39,7 +39,12 @@ enum AccessArea {
             )
         }
         let peers = otherPeers(configuration)
-        guard isFirst(configuration) else { return try await entry(configuration, peers, logger).run() }
+        guard configuration.joinToken.isEmpty || !peers.isEmpty else {
+            throw StartError("--join: name a node of the token's cluster with --peer", status: .badConfiguration)
+        }
+        guard isFirst(configuration), configuration.joinToken.isEmpty else {
+            return try await entry(configuration, peers, logger).run()
+        }
         // It may have lost its disk, and the cluster goes on.
         let entry = try entry(configuration, peers, logger)
         return await entry.isCluster() ? try await entry.run() : try found(configuration, logger)

@@ -1,5 +1,6 @@
 import Logging
 import ServiceLifecycle
+import StellarAPI
 import StellarRPC
 import StellarStore
 import StellarSystem
@@ -26,7 +27,10 @@ struct AccessKeeper: ServiceLifecycle.Service {
             await withDiscardingTaskGroup { group in
                 group.addTask { await recordFounding(parts) }
                 group.addTask { await keepCertificate(parts) }
-                group.addTask { await closeRevoked(parts.records) }
+                group.addTask { for await _ in parts.records.changes() { closeRefused(parts.credentials) } }
+                group.addTask {
+                    while (try? await Task.sleep(for: Self.period)) != nil { closeExpired(parts.identity.clock) }
+                }
                 group.addTask { await closeOld(after: parts.rotated) }
                 group.addTask { await parts.gossipKeys.run() }
             }
@@ -71,12 +75,16 @@ struct AccessKeeper: ServiceLifecycle.Service {
     }
 
     /// Ends the calls of clients whose certificates are revoked.
-    private func closeRevoked(_ records: AccessRecords) async {
-        for await _ in records.changes() {
-            server.closeConnections { caller in
-                guard let owner = caller.identity, let certificate = caller.certificate else { return false }
-                return records.refuses(owner, certificate)
-            }
+    private func closeRefused(_ credentials: Credentials) {
+        server.closeConnections { caller in
+            guard let owner = caller.identity, let certificate = caller.certificate else { return false }
+            return credentials.refuses(owner, certificate)
         }
+    }
+
+    /// A shell must not outlive its login. A node's connection outlives the certificate that it has renewed.
+    private func closeExpired(_ clock: CertificateClock) {
+        let now = clock.now.median
+        server.closeConnections { $0.certificate?.expiry ?? now < now && $0.identity?.role != .node }
     }
 }
