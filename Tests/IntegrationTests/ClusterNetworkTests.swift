@@ -87,10 +87,10 @@ struct ClusterNetworkTests {
     }
 
     /// A program that reaches the API or the gossip can run anything on any node.
-    @Test func containersCannotReachTheDaemons() async throws {
+    @Test(arguments: [[], ["--insecure"]]) func containersCannotReachTheDaemons(flags: [String]) async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
-            try await cluster.form()
+            try await cluster.form(flags)
             try await cluster.haveRoutes()
             try await cluster.nodes[0].create("probe", image, replicas: 1)
             let own = try await cluster.runs("probe", 1)[0].node

@@ -129,10 +129,16 @@ struct ContainerSecurityTests {
                     #""stop_signal": "@""#,
                     #""endpoints": [{"service": "a", "protocol": "http", "port": 80, "host": "@"}]"#,
                     #""devices": ["/dev/@"]"#,
+                    #""endpoints": [{"service": "a", "protocol": "http", "port": 80, "host": "a.test", "config": {"headers": {"@": "x"}}}]"#,
                 ].map { shellApp("web", image, "sleep 600", ", " + $0) } + [
                     shellApp("@", image, "true"), shellApp("web", "@", "true"),
                 ]
-            let texts = [#""labels": ["a=@"]"#, #""mounts": [{"type": "tmpfs", "destination": "/@"}]"#].map {
+            let texts = [
+                #""labels": ["a=@"]"#, #""mounts": [{"type": "tmpfs", "destination": "/@"}]"#,
+                #""health_check": {"command": ["echo", "@"], "start_interval": "100ms"}"#,
+                #""volumes": [{"name": "d", "destination": "/d", "subpath": "@"}]"#,
+                #""endpoints": [{"service": "a", "protocol": "http", "port": 80, "host": "a.test", "config": {"headers": {"X": "@"}}}]"#,
+            ].map {
                 shellApp("web", image, "sleep 600; : '@'", ", " + $0)
             }
             for attack in [#"a\nEVIL"#, #"a\u001b[2J"#, #"a\u202eb"#, "../../a"] {

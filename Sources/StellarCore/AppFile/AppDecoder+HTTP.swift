@@ -164,11 +164,18 @@ extension AppDecoder {
     private mutating func users(_ fields: DocumentReader.Fields) -> [String: String] {
         var users: [String: String] = [:]
         for (name, hash, place) in reader.stringMap(fields, "basic_auth") {
-            if name.isEmpty || name.utf8.contains(where: { $0 < 0x20 || $0 == UInt8(ascii: ":") })
+            // Caddy replaces `{…}`, and refuses the configuration of all apps if nothing is left.
+            if name.isEmpty || name.utf8.contains(where: { $0 < 0x20 || ":{".utf8.contains($0) })
                 || name.utf8.count > 256
             {
-                reader.report(place.path, at: place.node.offset, "\(quoted(name)) is not a user's name without \":\"")
-            } else if !hash.hasPrefix("$2") || hash.utf8.count != Self.hashBytes {
+                reader.report(
+                    place.path,
+                    at: place.node.offset,
+                    "\(quoted(name)) is not a user's name without \":\" and \"{\""
+                )
+            } else if !hash.hasPrefix("$2") || hash.utf8.count != Self.hashBytes
+                || hash.utf8.contains(UInt8(ascii: "{"))
+            {
                 let message = "is not the bcrypt hash of a password; make one with: caddy hash-password"
                 reader.report(place.path, at: place.node.offset, message)
             } else {

@@ -51,6 +51,22 @@ struct Permissions: Sendable {
         for app in desired?.forms ?? [] { try check(app, by: caller) }
     }
 
+    /// Checks that an app takes no name below the wildcard host of an app that is not the caller's: it would get those requests.
+    func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(AccessError) {
+        let routes = ProxyRoutes(others.filter { !caller.covers($0.app.name) }).routes
+        let holders = Dictionary(routes.map { ($0.key.host, $0.value.app) }) { first, _ in first }
+        for host in app.services.flatMap(\.endpoints).compactMap(\.host) {
+            guard let holder = holders["*" + host.lowercased().drop { $0 != "." }] else { continue }
+            throw AccessError(
+                .permissionDenied,
+                "the app \(holder) serves \(host); this needs a login for that app, too"
+            )
+        }
+    }
+
+    /// With parameters of these names, the kernel answers or sends for a neighbour's address (ip-sysctl.rst of Linux).
+    private static let spoofing = ["proxy_arp", "proxy_ndp", "nonlocal_bind"]
+
     private func problems(_ service: Service) -> [String] {
         var problems: [String] = []
         if service.privileged { problems.append("privileged") }
@@ -60,6 +76,9 @@ struct Permissions: Sendable {
         if !service.devices.isEmpty { problems.append("devices") }
         if service.runtime.contains("/") { problems.append("runtime \(service.runtime)") }
         if (service.resources.outOfMemoryScore ?? 0) < 0 { problems.append("an oom_score_adj below 0") }
+        problems += service.sysctls.keys.filter { name in Self.spoofing.contains { name.contains($0) } }.sorted().map {
+            "the sysctl \($0)"
+        }
         // The proxy runs as root, and could call the API for it.
         if service.endpoints.contains(where: { !($0.http?.directives ?? []).isEmpty }) {
             problems.append("directives of the proxy")

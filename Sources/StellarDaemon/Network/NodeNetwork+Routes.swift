@@ -51,16 +51,18 @@ extension NodeNetwork {
 
     /// Where the other live nodes have their APIs and their gossip.
     private func otherNodes() async -> [GuardedHost] {
-        await gossip.members().compactMap { member in
+        await gossip.members().flatMap { member -> [GuardedHost] in
             guard !member.isSelf, let gossip = HostPort(member.address), let address = IPv4Address(gossip.host) else {
-                return nil
+                return []
             }
             let api = HostPort(NodeAnnouncement(metadata: member.metadata).address)
-            return GuardedHost(
-                address: api.flatMap { IPv4Address($0.host) } ?? address,
-                apiPort: UInt16(clamping: api?.port ?? gossip.port),
-                gossipPort: UInt16(clamping: gossip.port)
-            )
+            return Set([address, api.flatMap { IPv4Address($0.host) } ?? address]).map {
+                GuardedHost(
+                    address: $0,
+                    apiPort: UInt16(clamping: api?.port ?? gossip.port),
+                    gossipPort: UInt16(clamping: gossip.port)
+                )
+            }
         }.sorted { ($0.address, $0.apiPort) < ($1.address, $1.apiPort) }
     }
 

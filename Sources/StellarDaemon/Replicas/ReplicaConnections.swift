@@ -20,12 +20,13 @@ struct ReplicaConnections: Sendable {
     var temporary: TemporaryContainers
 
     /// Returns when the replica closes the connection, or the call ends.
-    func run(_ requests: Requests, _ responses: Responses, _ caller: Caller) async throws {
+    func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
         var iterator = requests.makeAsyncIterator()
         guard case .start(var start)? = try await iterator.next()?.content else {
             throw ClusterError(.invalidArgument, "the first request must say where to connect to")
         }
-        try caller.checkApps([start.name])
+        call.subject = "\(start.name):\(start.port)"
+        try call.caller.checkApps([start.name])
         guard let port = UInt16(exactly: start.port), port > 0 else {
             throw ClusterError(.invalidArgument, "\(start.port) is no port; use 1 to 65535")
         }

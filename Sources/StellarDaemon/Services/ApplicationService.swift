@@ -106,8 +106,7 @@ struct ApplicationService: Sendable {
                 (request: ApplicationRollbackRequest, writer, call) in
                 let version = try await apps.version(request.version, of: request.name)
                 // It may be a version of somebody who may do more.
-                try permissions.check(version.app, by: call.caller)
-                try checkPresent(request.name, by: call.caller)
+                try check(version.app, by: call.caller)
                 try await respond(writer, to: call.caller) { try await apps.rollback(request.name, to: version.id, $0) }
             },
         ]
@@ -153,10 +152,16 @@ struct ApplicationService: Sendable {
         let open = request.servicesWithoutReplicas
         let (app, notes) = try await apps.keepingScale(of: App(request: request), open)
         for text in notes { try await note(text) }
-        try permissions.check(app, by: caller)
-        try checkPresent(app.name, by: caller)
+        try check(app, by: caller)
         if request.keepImages { return try await apps.change(keepingImages: app, progress) }
         try await apps.create(app, keepingScaleOf: open, progress)
+    }
+
+    /// Checks that the caller may give an app this form.
+    private func check(_ app: App, by caller: Caller) throws {
+        try permissions.check(app, by: caller)
+        try permissions.checkHosts(of: app, among: apps.book.current.apps.values, by: caller)
+        try checkPresent(app.name, by: caller)
     }
 
     /// A rollout can go back to the form that an app has now, with whatever the caller wrote into its volumes meanwhile.

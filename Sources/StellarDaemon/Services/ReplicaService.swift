@@ -31,7 +31,7 @@ struct ReplicaService: Sendable {
                 },
                 .bidirectional(StellarMethods.Replicas.forward) {
                     (requests: ReplicaConnections.Requests, responses: ReplicaConnections.Responses, call) in
-                    try await connections.run(requests, responses, call.caller)
+                    try await connections.run(requests, responses, call)
                 },
             ]
         )

@@ -40,6 +40,7 @@ import Testing
         (#""upstream":"ftp""#, "upstream", [#""ftp""#, #""h2c""#]),
         (#""insecure_skip_verify":true"#, "insecure_skip_verify", [#""https""#]),
         (#""basic_auth":{"me":"secret"}"#, "basic_auth.me", ["caddy hash-password"]),
+        (#""basic_auth":{"{x}":"secret"}"#, #"basic_auth."{x}""#, ["is not a user's name"]),
         (#""headers":{"a b":"c"}"#, #"headers."a b""#, [#""a b""#]),
     ])
     func proxySettings(members: String, path: String, values: [String]) {

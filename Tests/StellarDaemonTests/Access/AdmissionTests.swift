@@ -90,11 +90,36 @@ import Testing
         return (try? permissions.check(App(name: "shop", services: [service]), by: .unix(path: ""))) == nil
     }
 
+    @Test(arguments: [("shop", "Login.bank.org", true), ("shop", "shop.org", false), ("*", "login.bank.org", false)])
+    func aLoginTakesNoNameBelowTheWildcardOfAnotherApp(apps: String, host: String, isRefused: Bool) {
+        func app(_ name: String, _ host: String) -> App {
+            var service = Service(name: "web", image: "web")
+            service.endpoints = [endpoint { _ in }]
+            (service.endpoints[0].protocol, service.endpoints[0].host) = (.http, host)
+            return App(name: name, services: [service])
+        }
+        var owner = AccessIdentity(cluster: "c", role: .deploy, name: "ci")
+        owner.apps = [apps]
+        let certificate = RPCPeerCertificate(
+            subject: "",
+            commonName: nil,
+            alternativeNames: [.uri(owner.uri)],
+            fingerprint: ""
+        )
+        var assignment = Assignment()
+        assignment[ContainerID(app: "bank", service: "web", replica: 0)] = "a"
+        let bank = DesiredApp(app: app("bank", "*.bank.org"), assignment: assignment, createdAt: 0)
+        let caller = Caller.tls(.init(client: "", server: ""), certificate: certificate)
+        #expect(((try? Permissions().checkHosts(of: app("shop", host), among: [bank], by: caller)) == nil) == isRefused)
+    }
+
     @Test func deployCannotMakeItselfRoot() {
         #expect(!isRefused { _ in })
         #expect(isRefused { $0.api = .view })
         #expect(isRefused { $0.privileged = true })
         #expect(isRefused { $0.capabilities.add = ["CAP_SYS_ADMIN"] })
+        #expect(isRefused { $0.sysctls = ["net.ipv4.conf.eth0.proxy_arp_pvlan": "1"] })
+        #expect(!isRefused { $0.sysctls = ["net.core.somaxconn": "4096"] })
         #expect(isRefused { $0.runtime = "/bin/sh" })
         #expect(isRefused { $0.resources.outOfMemoryScore = -1 })
         #expect(isRefused { $0.mounts = [Mount(source: "/", destination: "/host")] })
