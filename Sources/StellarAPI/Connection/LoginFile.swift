@@ -22,10 +22,14 @@ package struct LoginFile: Sendable, Equatable {
 
     /// - Returns: nil for any other text.
     package init?(_ text: String) {
+        // In bytes: each call of sctl reads this, and characters are slow.
+        let lines = Array(text.utf8).split(separator: UInt8(ascii: "\n"))
         func values(_ mark: String) -> [String] {
-            text.split(separator: "\n").filter { $0.hasPrefix(mark) }.map { String($0.dropFirst(mark.count)) }
+            lines.filter { $0.starts(with: mark.utf8) }.map {
+                String(decoding: $0.dropFirst(mark.utf8.count), as: UTF8.self)
+            }
         }
-        guard let cluster = values(Self.clusterMark).first, text.contains("-----BEGIN PRIVATE KEY-----") else {
+        guard let cluster = values(Self.clusterMark).first, !values("-----BEGIN PRIVATE KEY-----").isEmpty else {
             return nil
         }
         self.cluster = cluster
@@ -38,7 +42,7 @@ package struct LoginFile: Sendable, Equatable {
         RPCTLSConfiguration.Client(
             trustRoots: .file(path),
             serverURI: AccessIdentity.prefix(cluster: cluster, .node),
-            identity: .init(certificateChainFile: path, privateKeyFile: path)
+            identity: .init(certificateFile: path, privateKeyFile: path)
         )
     }
 }

@@ -99,7 +99,7 @@ struct GossipKeys: Sendable {
         do {
             return try await keys(of: peer)
         } catch {
-            if RPCError(of: error).tls?.description.contains("expired") == true, await isAlone() {
+            if [.expired, .refusedAsExpired].contains(RPCError(of: error).tls?.code), await isAlone() {
                 await work.run(Self.wrongDate) { throw error }
             }
             return nil

@@ -135,7 +135,7 @@ struct NodeIdentity: Sendable {
     }
 
     private var files: RPCTLSConfiguration.Identity {
-        .init(certificateChainFile: "\(directory)/\(Self.certificate)", privateKeyFile: "\(directory)/\(Self.key)")
+        .init(certificateFile: "\(directory)/\(Self.certificate)", privateKeyFile: "\(directory)/\(Self.key)")
     }
 
     private var roots: RPCTLSConfiguration.TrustRoots { .file("\(directory)/\(Self.authority)") }

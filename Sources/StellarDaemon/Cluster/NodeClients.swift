@@ -30,14 +30,19 @@ actor NodeClients {
     private let tls: RPCTLSConfiguration.Client?
     /// Whether people removed a node: it gets no call, and so no key.
     private let isRemoved: @Sendable (String) -> Bool
+    private let isRevoked: TLSEngine.Revocation?
+    /// Made for the first connection.
+    private var tlsSource: TLSContextSource?
     private let logger: Logger
 
     /// - Parameter tls: how to connect to other nodes; nil is plaintext. The name of the node is added to its URI.
     init(
         tls: RPCTLSConfiguration.Client?,
         isRemoved: @escaping @Sendable (String) -> Bool = { _ in false },
+        isRevoked: TLSEngine.Revocation? = nil,
         logger: Logger
     ) {
+        self.isRevoked = isRevoked
         self.isRemoved = isRemoved
         self.tls = tls
         self.logger = logger
@@ -57,6 +62,9 @@ actor NodeClients {
         guard !isRemoved(node) else {
             drop(place)
             throw ClusterError(.unavailable, "it was removed from the cluster")
+        }
+        if let tls, tlsSource == nil {
+            tlsSource = try TLSContextSource(client: tls, isRevoked: isRevoked, logger: logger)
         }
         let entry =
             entries[place]
@@ -81,6 +89,7 @@ actor NodeClients {
     private func configuration(for node: String) -> RPCClientConfiguration {
         var configuration = RPCClientConfiguration(tls: tls)
         if let uri = tls?.serverURI { configuration.tls?.serverURI = uri + AccessIdentity.encode(node) }
+        configuration.tlsSource = tlsSource
         configuration.keepalive = Self.keepalive
         return configuration
     }

@@ -94,9 +94,11 @@ struct ClusterArea: Sendable {
 
     private static func clients(_ context: DaemonContext, _ store: any StorePort) throws -> NodeClients {
         let tls = try context.identity?.client ?? context.configuration.clientTLS()
+        let records = AccessRecords(store: store)
         let clients = NodeClients(
             tls: tls,
-            isRemoved: AccessRecords(store: store).isRemoved,
+            isRemoved: records.isRemoved,
+            isRevoked: { records.isRevoked($0.keyFingerprint) },
             logger: context.logger("rpc")
         )
         context.resources.add { await clients.close() }

@@ -202,8 +202,8 @@ final class ClientCore: LoopMailboxReceiver {
     /// nil without TLS. A unix socket has none: the mode of its file decides who can connect.
     private func makeTLSHandler() throws -> TLSHandler? {
         guard let tlsConfiguration = configuration.tls, case .tcp(let host, _) = address else { return nil }
-        let source = try tls ?? TLSContextSource(client: tlsConfiguration, logger: logger)
+        let source = try tls ?? configuration.tlsSource ?? TLSContextSource(client: tlsConfiguration, logger: logger)
         tls = source
-        return try source.makeHandler(host: host)
+        return try source.makeHandler(host: host, uri: tlsConfiguration.serverURI)
     }
 }

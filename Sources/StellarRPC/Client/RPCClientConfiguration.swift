@@ -4,6 +4,9 @@ public struct RPCClientConfiguration: Sendable {
     /// decides who can connect.
     public var tls: RPCTLSConfiguration.Client?
 
+    /// The files of ``tls``, where clients share them: to read them takes milliseconds. Only `serverURI` may differ.
+    package var tlsSource: TLSContextSource?
+
     /// Sent as `user-agent`.
     public var userAgent = "stellar-rpc/1"
 

@@ -18,9 +18,18 @@ public enum RPCTLSConfiguration {
         /// PEM, not encrypted.
         public var privateKeyFile: String
 
+        /// Peers trust its issuer itself, so it is sent alone. Each further certificate costs both sides half a millisecond.
+        private(set) var needsNoChain = false
+
         public init(certificateChainFile: String, privateKeyFile: String) {
             self.certificateChainFile = certificateChainFile
             self.privateKeyFile = privateKeyFile
+        }
+
+        /// See ``needsNoChain``.
+        package init(certificateFile: String, privateKeyFile: String) {
+            self.init(certificateChainFile: certificateFile, privateKeyFile: privateKeyFile)
+            needsNoChain = true
         }
     }
 

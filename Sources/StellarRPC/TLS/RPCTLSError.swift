@@ -22,6 +22,9 @@ public struct RPCTLSError: Error, Sendable, Hashable, CustomStringConvertible {
         /// The peer rejects the certificate of this side.
         public static let refused = Code(description: "refused")
 
+        /// By the peer's clock, the certificate of this side has expired.
+        public static let refusedAsExpired = Code(description: "refused as expired")
+
         /// The peer does not speak TLS.
         public static let notTLS = Code(description: "not TLS")
 

@@ -134,7 +134,7 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
     /// Makes the engine of a connection.
     ///
     /// - Parameter host: for a client, the name or address of the server as it was dialed, unless the configuration has one.
-    func makeEngine(host: String?) throws(RPCTLSError) -> TLSEngine {
+    func makeEngine(host: String?, uri: String? = nil) throws(RPCTLSError) -> TLSEngine {
         OpenSSLFailure.clear()
         guard let ssl = SSL_new(pointer) else {
             throw RPCTLSError(.configuration, "OpenSSL cannot make a connection: \(OpenSSLFailure.take().reason)")
@@ -146,7 +146,7 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
             return try TLSEngine(taking: ssl, side: .server)
         case .client(let configuration):
             SSL_set_connect_state(ssl)
-            if let uri = configuration.serverURI { return try TLSEngine(taking: ssl, side: .clientOfURI(uri)) }
+            if let uri = uri ?? configuration.serverURI { return try TLSEngine(taking: ssl, side: .clientOfURI(uri)) }
             let name = configuration.serverName ?? host ?? "localhost"
             // Also without verification: a server with several certificates needs the name.
             guard Self.expect(name, of: ssl) || configuration.skipVerification else {

@@ -14,12 +14,17 @@ package final class TLSContextSource: Sendable {
     }
 
     private let role: TLSRole
+    private let isRevoked: TLSEngine.Revocation?
     private let logger: Logger
     private let state: Mutex<State>
 
     /// - Throws: ``RPCTLSError/Code/configuration`` when a file is missing or wrong.
-    package convenience init(client: RPCTLSConfiguration.Client, logger: Logger) throws(RPCTLSError) {
-        try self.init(.client(client), logger: logger)
+    package convenience init(
+        client: RPCTLSConfiguration.Client,
+        isRevoked: TLSEngine.Revocation? = nil,
+        logger: Logger
+    ) throws(RPCTLSError) {
+        try self.init(.client(client), isRevoked: isRevoked, logger: logger)
     }
 
     /// - Throws: ``RPCTLSError/Code/configuration`` when a file is missing or wrong.
@@ -27,7 +32,8 @@ package final class TLSContextSource: Sendable {
         try self.init(.server(server), logger: logger)
     }
 
-    private init(_ role: TLSRole, logger: Logger) throws(RPCTLSError) {
+    private init(_ role: TLSRole, isRevoked: TLSEngine.Revocation? = nil, logger: Logger) throws(RPCTLSError) {
+        self.isRevoked = isRevoked
         self.role = role
         self.logger = logger
         // Stamps first: the next check then sees a file that changes while it is read.
@@ -45,16 +51,22 @@ package final class TLSContextSource: Sendable {
 
     /// Makes the handler of a connection: the first one of its pipeline.
     ///
-    /// - Parameter host: for a client, the host of the address it dialed; the server's certificate must be for it.
+    /// - Parameters:
+    ///   - host: for a client, the host of the address it dialed; the server's certificate must be for it.
+    ///   - uri: in place of the `serverURI` of the configuration.
     /// - Throws: ``RPCTLSError/Code/configuration`` when the host is neither a name nor an address.
-    package func makeHandler(host: String? = nil) throws(RPCTLSError) -> TLSHandler {
-        TLSHandler(engine: try makeEngine(host: host), handshakeTimeout: role.handshakeTimeout)
+    package func makeHandler(host: String? = nil, uri: String? = nil) throws(RPCTLSError) -> TLSHandler {
+        TLSHandler(engine: try makeEngine(host: host, uri: uri), handshakeTimeout: role.handshakeTimeout)
     }
 
     /// The same without a pipeline.
     ///
     /// - Parameter now: decides whether the files are due for a check.
-    package func makeEngine(host: String? = nil, now: NIODeadline = .now()) throws(RPCTLSError) -> TLSEngine {
+    package func makeEngine(
+        host: String? = nil,
+        uri: String? = nil,
+        now: NIODeadline = .now()
+    ) throws(RPCTLSError) -> TLSEngine {
         try state.withLock { state throws(RPCTLSError) in
             if now - state.checked >= TimeAmount(RPCTLSConfiguration.reloadInterval) {
                 state.checked = now
@@ -67,7 +79,9 @@ package final class TLSContextSource: Sendable {
                     )
                 }
             }
-            return try state.context.makeEngine(host: host)
+            var engine = try state.context.makeEngine(host: host, uri: uri)
+            engine.isRevoked = isRevoked
+            return engine
         }
     }
 

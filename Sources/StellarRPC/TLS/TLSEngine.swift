@@ -34,6 +34,9 @@ package struct TLSEngine: ~Copyable {
         case failed(RPCTLSError)
     }
 
+    /// Whether a peer's valid certificate counts no more.
+    package typealias Revocation = @Sendable (RPCPeerCertificate) -> Bool
+
     private enum State {
         case handshaking
         case established
@@ -51,6 +54,7 @@ package struct TLSEngine: ~Copyable {
     /// form of an alert (``PlaintextProbe``) learns from this one that the server speaks TLS.
     private static let plaintextAlert: [UInt8] = [21, 3, 1, 0, 2, 2, 10]
 
+    var isRevoked: Revocation?
     private let ssl: OpaquePointer
     private let input: OpaquePointer
     private let output: OpaquePointer
@@ -155,23 +159,27 @@ package struct TLSEngine: ~Copyable {
                     .failed(RPCTLSError(.notTLS, "the peer speaks HTTP/2 without TLS")),
                 ]
             }
-            guard agreedOnHTTP2 else {
-                state = .done
-                SSL_shutdown(ssl)
-                OpenSSLFailure.clear()
-                return output(then: .failed(Self.noHTTP2))
-            }
             let session = established
-            if case .clientOfURI(let uri) = side, !(session.peerCertificate?.has(uri: uri) ?? false) {
+            if let error = objection(to: session.peerCertificate) {
                 state = .done
                 SSL_shutdown(ssl)
                 OpenSSLFailure.clear()
-                return output(then: .failed(Self.wrongName(session.peerCertificate, uri)))
+                return output(then: .failed(error))
             }
             state = .established
             effects = output(then: .established(session))
         }
         return effects + read()
+    }
+
+    /// Why a handshake that OpenSSL accepted does not count.
+    private func objection(to certificate: RPCPeerCertificate?) -> RPCTLSError? {
+        guard agreedOnHTTP2 else { return Self.noHTTP2 }
+        if case .clientOfURI(let uri) = side, certificate?.has(uri: uri) != true {
+            return Self.wrongName(certificate, uri)
+        }
+        guard let certificate, isRevoked?(certificate) == true else { return nil }
+        return RPCTLSError(.untrusted, "the peer's certificate was revoked")
     }
 
     private mutating func read() -> [Effect] {

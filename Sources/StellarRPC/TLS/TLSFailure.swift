@@ -20,7 +20,7 @@ enum TLSFailure {
         (SSL_R_TLSV1_ALERT_UNKNOWN_CA, .refused, "the peer does not trust the authority of our certificate"),
         (SSL_R_SSLV3_ALERT_BAD_CERTIFICATE, .refused, "the peer refuses our certificate"),
         (SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN, .refused, "the peer refuses our certificate"),
-        (SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED, .refused, "the peer finds our certificate expired"),
+        (SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED, .refusedAsExpired, "the peer finds our certificate expired"),
         (SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE, .refused, "the peer finds our certificate made for another use"),
     ]
 

@@ -8,7 +8,12 @@ enum TLSFiles {
         let (chain, key) = (identity.certificateChainFile, identity.privateKeyFile)
         try checkReadable(chain, "certificate")
         OpenSSLFailure.clear()
-        guard SSL_CTX_use_certificate_chain_file(context, chain) == 1 else {
+        if identity.needsNoChain { _ = COpenSSL_SSL_CTX_set_mode(context, CLong(SSL_MODE_NO_AUTO_CHAIN)) }
+        let result =
+            identity.needsNoChain
+            ? SSL_CTX_use_certificate_file(context, chain, SSL_FILETYPE_PEM)
+            : SSL_CTX_use_certificate_chain_file(context, chain)
+        guard result == 1 else {
             throw unusable("certificate", chain, OpenSSLFailure.take())
         }
         try checkReadable(key, "key")

@@ -76,7 +76,9 @@ extension Failure {
             case .wrongName?: "give --addr a name that the certificate has, or the daemon a certificate for this one"
             case .expired?: "renew the daemon's certificate, which it reads without a restart; or set the clock right"
             case .certificateRequired?: "give one with --cert FILE --key FILE"
-            case .refused? where endpoint?.tls?.identity != nil:
+            case .refusedAsExpired? where endpoint?.isOfLogin == true:
+                "log in again, with another file of sctl cluster access grant"
+            case .refused? where endpoint?.tls?.identity != nil, .refusedAsExpired?:
                 "the daemon serves certificates of its --tls-client-ca alone; give another one with --cert and --key"
             case .notTLS?: "the daemon has no --tls-cert: leave out --cert, --key, --ca and --skip-verify"
             case .tlsRequired?: "give the daemon's authority with --ca FILE, or use its unix socket on its own machine"
@@ -85,7 +87,7 @@ extension Failure {
         let status: SctlExit =
             switch error.tls?.code {
             case .configuration?: .failure
-            case .certificateRequired?, .refused?: .denied
+            case .certificateRequired?, .refused?, .refusedAsExpired?: .denied
             default: .unavailable
             }
         return Failure(error.message.singleLine + (fix.map { " (\($0))" } ?? ""), status: status)

@@ -1,3 +1,4 @@
+import Logging
 import NIOCore
 import StellarRPC
 import StellarTestKit
@@ -89,6 +90,30 @@ import Testing
             let error = try await outcome(server: fixture.serverConfiguration, client: configuration)
             #expect(error?.code == .unavailable)
             #expect(error?.tls?.message == "CA certificate /none.pem cannot be read: No such file or directory")
+        }
+    }
+
+    @Test(
+        arguments: [("a", false, nil), ("b", false, .wrongName), ("a", true, .untrusted)]
+            as [(String, Bool, RPCTLSError.Code?)]
+    )
+    func clientsShareFilesAndRefuseRevokedServers(name: String, isRevoked: Bool, code: RPCTLSError.Code?) async throws {
+        try await TLSFixture.with { fixture in
+            let node = try await fixture.authority.issue("node", names: ["URI:stellar://c1/node/a"], for: .server)
+            var tls = fixture.clientConfiguration
+            tls.serverURI = "stellar://c1/node/"
+            var client = RPCClientConfiguration(tls: tls)
+            client.tls?.serverURI = "stellar://c1/node/\(name)"
+            client.tlsSource = try TLSContextSource(
+                client: tls,
+                isRevoked: { _ in isRevoked },
+                logger: Logger(label: "test")
+            )
+            let server = RPCServerConfiguration(tls: .init(identity: fixture.identity(node)))
+            let error = try await withLoopback(echoMethods, server: server, client: client) { client, _ in
+                await failure { try await client.unary(method("Unary"), ByteBuffer()) }
+            }
+            #expect(error?.tls?.code == code && (error == nil) == (code == nil), "\(error as Any)")
         }
     }
 }
