@@ -43,6 +43,17 @@ import Testing
         #expect(claim(&grants, "b", at: 104) == nil)
     }
 
+    @Test func anOldRequestShortensNothing() {
+        var grants = LeaseGrants(since: Self.at(0))
+        #expect(claim(&grants, "a", at: 1000, term: .seconds(600)) == nil)
+        let late = LeaseClaim(slot: Self.slot, term: Self.term)
+        #expect(grants.claim([late], by: "a", sent: Self.at(999), now: Self.at(1001)).isEmpty)
+        #expect(claim(&grants, "b", at: 1100) == "a")
+        // A later one does.
+        #expect(claim(&grants, "a", at: 1101) == nil)
+        #expect(claim(&grants, "b", at: 1131) == nil)
+    }
+
     @Test func anOldRequestGivesNothingBack() {
         var grants = LeaseGrants(since: Self.at(0))
         #expect(claim(&grants, "a", at: 100) == nil)

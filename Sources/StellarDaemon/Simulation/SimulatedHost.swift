@@ -58,7 +58,8 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
     /// An address that two namespaces had at once.
     private(set) var doubleAddress: String?
     private var random: SplitMix64
-    private var lastPID: UInt32 = 100
+    /// Each process has the next one.
+    private(set) var lastPID: UInt32 = 100
 
     /// Images that no registry has begin with this.
     static let missingImage = "docker.io/missing"

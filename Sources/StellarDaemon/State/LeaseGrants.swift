@@ -45,7 +45,10 @@ struct LeaseGrants: Sendable, Hashable {
             } else if grant == nil, isForgetful(claim, now) || grants.count >= Self.maximum {
                 refused[claim.slot] = ""
             } else {
-                grants[claim.slot] = Grant(holder: node, until: now + min(claim.term, Self.longestTerm), sent: sent)
+                var until = now + min(claim.term, Self.longestTerm)
+                // A late request must not shorten what a later one got.
+                if let grant, sent < grant.sent { until = max(until, grant.until) }
+                grants[claim.slot] = Grant(holder: node, until: until, sent: sent)
             }
         }
         return refused

@@ -51,6 +51,28 @@ struct HealingFaultTests {
         #expect(found == [0, 1])
     }
 
+    @Test(arguments: ClusterSimulation.seeds, ["start_first", "stop_first"])
+    func anUncordonBringsBackWhatNeverWorksElsewhere(seed: UInt64, order: String) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            let fields = """
+                "health_check": {"command": ["check"], "interval": "1s", "start_period": "1h"},
+                "update": {"order": "\(order)", "progress_deadline": "60s"}
+                """
+            try cluster.deploy("1", fields, replicas: 1)
+            let home = cluster.home
+            cluster.setSick("1")
+            cluster.hosts[home].faults.sickArgument = nil
+            cluster.schedule(home, .draining)
+            cluster.run(for: .seconds(30))
+            cluster.schedule(home, nil)
+            let ranTwice = cluster.run(within: .seconds(90), every: .milliseconds(20)) {
+                order == "stop_first" && cluster.versions.count > 1
+            }
+            return (ranTwice, cluster.counts[home], cluster.versions, cluster.moves)
+        }
+        #expect(found == (false, 1, ["1"], 0))
+    }
+
     @Test(arguments: ClusterSimulation.seeds, [0, 1]) func aPersonAndACaretakerActAtTheSameMoment(
         seed: UInt64,
         node: Int

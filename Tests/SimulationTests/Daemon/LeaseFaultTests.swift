@@ -36,6 +36,30 @@ struct LeaseFaultTests {
         #expect(found != isCutOff)
     }
 
+    @Test(arguments: ClusterSimulation.seeds, [["30s", "10m"], ["10m", "30s"]])
+    func aChangedLostAfterChangesTheLease(seed: UInt64, times: [String]) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            // Nodes grant a lease only when they have run for its term.
+            cluster.run(for: .seconds(600))
+            for time in times { try cluster.deploy("1", Self.once + #", "lost_after": "\#(time)""#) }
+            cluster.cutOff(1)
+            cluster.run(for: .seconds(90))
+            return (cluster.counts[1], cluster.versions.count)
+        }
+        #expect(found == (times.last == "10m" ? 1 : 0, 3))
+    }
+
+    @Test(arguments: ClusterSimulation.seeds) func aReplicaThatWaitsForItsLeaseMovesOnce(seed: UInt64) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", Self.once, replicas: 1)
+            cluster.hosts[cluster.home].faults.broken = ["list", "get", "stop", "delete"]
+            cluster.run(for: .seconds(200))
+            let moves = cluster.lives[0]?.daemon?.apps.book.current.apps["shop"]?.moves.values.map(\.tried)
+            return (cluster.versions, moves)
+        }
+        #expect(found == (["1"], [[]]))
+    }
+
     @Test(arguments: ClusterSimulation.seeds) func aReplicaThatMayRunTwiceByNowGoesOn(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", Self.once)

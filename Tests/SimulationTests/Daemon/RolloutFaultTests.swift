@@ -91,6 +91,38 @@ struct RolloutFaultTests {
         #expect(found == (false, ["2", "2", "2"]))
     }
 
+    @Test(arguments: ClusterSimulation.seeds) func aNodeWithoutContainerdRollsNothingBack(seed: UInt64) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", #""mode": "global""#, replicas: nil)
+            cluster.hosts[1].faults.broken = ["list", "get", "create", "stop"]
+            cluster.run(for: .seconds(40))
+            try cluster.deploy("2", #""mode": "global""#, replicas: nil, seconds: 60)
+            let without = (cluster.versions, cluster.rollout)
+            cluster.hosts[1].faults.broken = []
+            cluster.run(for: .seconds(90))
+            return (without, cluster.versions)
+        }
+        #expect(found.0 == (["1", "2", "2"], nil))
+        #expect(found.1 == ["2", "2", "2"])
+    }
+
+    @Test(arguments: ClusterSimulation.seeds, [1, 4, 7, 10]) func theNextDriverStartsNoReplicaTwice(
+        seed: UInt64,
+        moment: Int
+    ) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", #""node": "n1""#)
+            let before = cluster.hosts[1].lastPID
+            try cluster.deploy("2", #""node": "n1""#, seconds: 0)
+            _ = cluster.run(within: .seconds(30), every: .milliseconds(20)) { cluster.versions.contains("2") }
+            cluster.run(for: .seconds(moment))
+            cluster.powerOff(0)
+            cluster.run(for: .seconds(90))
+            return (cluster.versions, cluster.hosts[1].lastPID - before)
+        }
+        #expect(found == (["2", "2", "2"], 3))
+    }
+
     @Test(arguments: ClusterSimulation.seeds) func aVersionIsTriedAlsoIfNoOldReplicaCanBeReached(
         seed: UInt64
     ) async throws {

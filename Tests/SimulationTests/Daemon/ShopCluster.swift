@@ -31,11 +31,19 @@ extension ClusterSimulation {
         run(for: .seconds(seconds))
     }
 
-    /// - Parameter fields: more of the service, in JSON.
-    func deploy(_ version: String, _ fields: String = "", replicas: Int = 3, on node: Int = 0, seconds: Int = 40) throws
-    {
+    /// - Parameters:
+    ///   - fields: more of the service, in JSON.
+    ///   - replicas: nil for a global service.
+    func deploy(
+        _ version: String,
+        _ fields: String = "",
+        replicas: Int? = 3,
+        on node: Int = 0,
+        seconds: Int = 40
+    ) throws {
+        let count = replicas.map { #""replicas": \#($0), "# } ?? ""
         let text = """
-            {"name": "shop", "services": [{"name": "web", "image": "shop", "replicas": \(replicas), "restart": true,
+            {"name": "shop", "services": [{"name": "web", "image": "shop", \(count)"restart": true,
              "process": {"args": ["\(version)"]}\(fields.isEmpty ? "" : ", " + fields)}]}
             """
         let app = try AppFile.decode(JSONReader.read(Array(text.utf8), maximumSize: .max))
@@ -56,6 +64,9 @@ extension ClusterSimulation {
     var rollout: Rollout.State? {
         up.first.flatMap { lives[$0]?.daemon?.apps.book.current.apps["shop"]?.rollout?.state }
     }
+
+    /// How many replicas are on their way to another node.
+    var moves: Int { up.first.flatMap { lives[$0]?.daemon?.apps.book.current.apps["shop"]?.movesUnderWay.count } ?? 0 }
 
     func setSick(_ version: String) { for host in hosts { host.faults.sickArgument = version } }
     func cutOff(_ node: Int) { gossip.network.groups[node] = 1 }

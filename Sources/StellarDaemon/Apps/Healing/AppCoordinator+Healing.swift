@@ -64,6 +64,8 @@ private struct Caretaker {
     private var absences: NodeAbsences
     /// Since when each replica's process has been seen, by replica and node.
     private var runs: [Replica: (pid: UInt32, since: Instant)] = [:]
+    /// Until when a replica that does not work yet has time for it.
+    private var deadlines: [Replica: Instant] = [:]
     /// Since when there has been something to do for an app.
     private var due: [String: Instant] = [:]
     private var nextCheck: [String: Instant] = [:]
@@ -91,7 +93,7 @@ private struct Caretaker {
         due = due.filter { concerned[$0.key] != nil }
         nextCheck = nextCheck.filter { concerned[$0.key] != nil }
         guard !concerned.isEmpty else {
-            runs = [:]
+            (runs, deadlines) = ([:], [:])
             return
         }
         guard store.hasSynced, await !apps.isCutOff() else { return }
@@ -164,6 +166,7 @@ private struct Caretaker {
                 return fact.state == .known(.failed) && fact.isOver != true
                     && clock.now - run.since >= Healing.failureLimit
             },
+            isOverdue: { [deadlines] in deadlines[Replica(id: $0, node: $1)].map { $0 <= clock.now } ?? false },
             isGone: { [store] in store.fact(of: $0, on: $1) == nil },
             isBeingCopied: { [apps] move in
                 move.driver == apps.own.id ? apps.moving.contains(name) : live.contains(move.driver)
@@ -207,6 +210,8 @@ private struct Caretaker {
 
     /// The replicas on their way that work, on either of their nodes.
     private mutating func working(_ desired: DesiredApp, now: Instant) -> Set<Replica> {
+        let earlier = deadlines
+        deadlines = deadlines.filter { $0.key.id.app != desired.app.name }
         guard !desired.moves.isEmpty else { return [] }
         let placed = desired.placed
         var working: Set<Replica> = []
@@ -220,7 +225,11 @@ private struct Caretaker {
                     continue
                 }
                 if runs[replica]?.pid != fact.pid { runs[replica] = (fact.pid, now) }
-                if fact.works(after: now - (runs[replica]?.since ?? now), service) { working.insert(replica) }
+                if fact.works(after: now - (runs[replica]?.since ?? now), service) {
+                    working.insert(replica)
+                } else if node != move.from {
+                    deadlines[replica] = earlier[replica] ?? now + service.update.progressDeadline
+                }
             }
         }
         return working

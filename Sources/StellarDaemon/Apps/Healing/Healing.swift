@@ -46,6 +46,8 @@ struct Healing {
     var works: (ContainerID, String) -> Bool
     /// Whether a node has been unable to start a replica for ``failureLimit``.
     var cannotStart: (ContainerID, String) -> Bool = { _, _ in false }
+    /// Whether a replica has not come to work on a node within its `progress_deadline`.
+    var isOverdue: (ContainerID, String) -> Bool = { _, _ in false }
     /// Whether nothing of a replica is left on a node.
     var isGone: (ContainerID, String) -> Bool
     /// Whether the volumes of a replica are being copied to its new node.
@@ -70,7 +72,10 @@ struct Healing {
             replaceLost(slots, of: service, in: &next)
             guard next.rollout?.state != .running else { continue }
             drain(slots, of: service, in: &next)
-            for (id, _) in slots { redirect(id, of: service, in: &next) }
+            for (id, _) in slots {
+                redirect(id, of: service, in: &next)
+                takeBack(id, in: &next)
+            }
         }
         if next.rollout == nil { complete(&next) }
         return next
@@ -129,6 +134,8 @@ struct Healing {
         guard var move = app.moves[id], let target = app.assignment[id], cannotStart(id, target), room > 0,
             service.reasonToStay == nil, !service.runsOnce || hasMajority
         else { return }
+        // The former node still has the lease, so no node can start it.
+        if service.runsOnce, input.responding.contains(move.from), !isGone(id, move.from) { return }
         if move.reason != .lost, place(move.from).schedule != .draining {
             (app.assignment[id], app.moves[id]) = (move.from, nil)
             return
@@ -141,6 +148,22 @@ struct Healing {
         guard let node = app.nodes(for: [id], of: service, input)[id] else { return }
         (app.assignment[id], app.moves[id]) = (node, move)
         room -= 1
+    }
+
+    /// Returns a replica that starts on its new node and does not come to work there, if its former node may have it.
+    private func takeBack(_ id: ContainerID, in app: inout DesiredApp) {
+        guard let move = app.moves[id], move.reason == .drained || move.reason == .rebalanced,
+            place(move.from).schedule != .draining, let target = app.assignment[id], isOverdue(id, target)
+        else { return }
+        if move.runsOn == .both {
+            (app.assignment[id], app.moves[id]) = (move.from, nil)
+        } else if move.tried.contains(move.from) {
+            // This was the way back: it works on neither node.
+            app.moves[id] = nil
+        } else {
+            app.start(id, to: move.from, .rebalanced, now, stopsFirst: true)
+            app.moves[id]?.tried = [target]
+        }
     }
 
     // MARK: Lost nodes

@@ -25,6 +25,8 @@ struct RolloutDriver {
     private var failures: [SlotFailure] = []
     /// What the progress says of replicas that do not work yet.
     private var pending: [ContainerID: String] = [:]
+    /// Replicas that failed because of their nodes. They change when these are repaired.
+    private var deferred: Set<ContainerID> = []
 
     init(
         _ name: String,
@@ -41,7 +43,7 @@ struct RolloutDriver {
     mutating func run() async throws {
         while let (desired, version) = try await next() {
             let available = Set(await apps.nodes().filter(\.isAvailable).map(\.id))
-            let replicas = replicas.filter { available.contains($0.node) }.map { replica in
+            let replicas = replicas.filter { available.contains($0.node) && !deferred.contains($0.id) }.map { replica in
                 var replica = replica
                 replica.fact = apps.reconciler.store.fact(of: replica.id, on: replica.node)
                 return replica
@@ -52,7 +54,7 @@ struct RolloutDriver {
             } else if let failure = failures.first(where: { failure in replicas.contains { $0.id == failure.id } }),
                 desired.app.service(named: failure.id.service)?.update.onFailure != .proceed
             {
-                try await fail(desired, version, failure)
+                if await !defers(failure.id, among: replicas) { try await fail(desired, version, failure) }
             } else {
                 try await pass(desired, version, replicas)
             }
@@ -156,11 +158,28 @@ struct RolloutDriver {
                 do { return try desired.next(input) } catch { return desired.paused(because: "\(error)") }
             }
         case .failed(let id, let reason):
+            guard await !defers(id, among: replicas) else { return }
             let log = replicas.first { $0.id == id }?.fact?.output ?? []
             let node = desired.assignment[id] ?? ""
             progress(SlotProgress(id: id, node: node, state: .failed, message: reason, log: log))
             try await fail(desired, version, SlotFailure(id: id, code: .aborted, reason: reason))
         }
+    }
+
+    /// Goes on without a replica that failed on a node without containerd or disk, if one on a sound node tries the new form.
+    private mutating func defers(_ id: ContainerID, among replicas: [RolloutGate.Replica]) async -> Bool {
+        let store = apps.reconciler.store
+        var troubles: [String: String] = [:]
+        for node in await apps.nodes() {
+            troubles[node.id] = node.isUnfit ? node.reason : store.trouble(of: node.id)?.reason
+        }
+        guard let node = replicas.first(where: { $0.id == id })?.node, let trouble = troubles[node],
+            replicas.contains(where: { $0.id.service == id.service && troubles[$0.node] == nil })
+        else { return false }
+        deferred.insert(id)
+        pending[id] = nil
+        progress(SlotProgress(id: id, node: node, state: .waiting, message: "it waits for \(node): \(trouble)"))
+        return true
     }
 
     /// Writes the next turn, unless something came between.

@@ -13,6 +13,12 @@ actor Leases {
         var term: Duration
         /// When the last request was sent that more than half of all nodes granted.
         var confirmed: MonotonicTime
+        /// The term of the next request: the service may have changed.
+        var wanted: Duration
+
+        init(term: Duration, confirmed: MonotonicTime) {
+            (self.term, self.confirmed, wanted) = (term, confirmed, term)
+        }
     }
 
     /// A slot whose lease is over.
@@ -52,6 +58,7 @@ actor Leases {
     ///
     /// - Throws: Unavailable where it may not.
     func acquire(_ slot: ContainerID, term: Duration) async throws {
+        leases[slot]?.wanted = term
         if let lease = leases[slot], clock.monotonic - lease.confirmed < lease.term / 2 { return }
         waiting.insert(slot)
         defer { waiting.remove(slot) }
@@ -84,11 +91,22 @@ actor Leases {
         }
     }
 
-    /// A slot ran before the daemon started.
+    /// A slot runs, perhaps since before the daemon started.
     func resume(_ slot: ContainerID, term: Duration) {
+        leases[slot]?.wanted = term
         guard leases[slot] == nil else { return }
-        let until = book.grant(of: slot, to: own) ?? clock.monotonic
-        leases[slot] = Lease(term: term, confirmed: until + (.zero - term))
+        hold(slot, until: book.grant(of: slot, to: own) ?? clock.monotonic, term: term)
+    }
+
+    /// Keeps what is left of a lease, at most for this term.
+    ///
+    /// The next request may shorten the grants of other nodes without a response. So this node relies on no more from now on, also
+    /// after a restart.
+    private func hold(_ slot: ContainerID, until: MonotonicTime, term: Duration) {
+        let now = clock.monotonic
+        let rest = min(until - now, term)
+        if rest < until - now { _ = book.claim([LeaseClaim(slot: slot, term: rest, isHeld: true)], by: own, sent: now) }
+        leases[slot] = Lease(term: term, confirmed: now + (rest - term))
     }
 
     /// Nothing of a slot is here any more.
@@ -107,18 +125,22 @@ actor Leases {
     }
 
     private func renew() async -> [Loss] {
+        for (slot, lease) in leases where lease.wanted < lease.term {
+            hold(slot, until: lease.confirmed + lease.term, term: lease.wanted)
+        }
         let sent = clock.monotonic
-        let due = leases.filter { sent - $0.value.confirmed >= $0.value.term / 6 }
+        let due = leases.filter { sent - $1.confirmed >= $1.term / 6 || $1.wanted != $1.term }
         guard !due.isEmpty else { return [] }
         let vote = await ask(
             due.map { slot, lease in
-                LeaseClaim(slot: slot, term: lease.term, isHeld: sent - lease.confirmed < lease.term / 2)
+                LeaseClaim(slot: slot, term: lease.wanted, isHeld: sent - lease.confirmed < lease.term / 2)
             }
         )
         var lost: [Loss] = []
         for (slot, lease) in due where leases[slot]?.confirmed == lease.confirmed {
             if vote.isGranted(slot) {
                 leases[slot]?.confirmed = sent
+                leases[slot]?.term = lease.wanted
             } else if clock.monotonic - lease.confirmed >= lease.term / 2 {
                 leases[slot] = nil
                 // Read before the rest is: a pause between the two must not make the deadline later.
