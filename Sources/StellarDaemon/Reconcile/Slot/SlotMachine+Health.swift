@@ -12,8 +12,10 @@ extension SlotMachine {
         var restart: (timer: Int, tracker: RestartTracker<Instant>)?
         /// Why no restart follows, in words.
         var note = ""
+        /// What the last check said that was reported.
+        var output = ""
 
-        func reason(_ output: String) -> String { [output, note].filter { !$0.isEmpty }.joined(separator: "; ") }
+        var reason: String { [output, note].filter { !$0.isEmpty }.joined(separator: "; ") }
     }
 
     /// Begins to check a process, or goes on with it. What is known of its health holds until a check says otherwise.
@@ -26,7 +28,8 @@ extension SlotMachine {
         if let checks, checks.pid == running.pid, checks.tracker.check == check { return [] }
         let tracker = HealthTracker(check, start: now.instant, health: known ?? .starting)
         let number = newTimer()
-        checks = Checks(pid: running.pid, tracker: tracker, number: number)
+        let output = checks?.pid == running.pid ? checks?.output : nil
+        checks = Checks(pid: running.pid, tracker: tracker, number: number, output: output ?? "")
         status.health = tracker.health
         let first = [SlotEffect.check(number, check, running.address, at: now.instant)]
         return tracker.health == .unhealthy ? first + planRestart(now) : first
@@ -54,10 +57,13 @@ extension SlotMachine {
         checks.number = newTimer()
         let health = checks.tracker.health
         if health == .healthy { (checks.restart, checks.note) = (nil, "") }
-        self.checks = checks
         // Each output may be another one, and goes to all nodes: after 1, 2, 4, 8 … failures.
         let isNews = health != .healthy && !reason.isEmpty && checks.tracker.failures.nonzeroBitCount == 1
-        if health != before || isNews { status.healthReason = checks.reason(reason) }
+        if health != before || isNews {
+            checks.output = reason
+            status.healthReason = checks.reason
+        }
+        self.checks = checks
         let next = now.instant + checks.tracker.pause
         let again = SlotEffect.check(checks.number, checks.tracker.check, status.address, at: next)
         guard health != before else { return [again] }
@@ -73,7 +79,7 @@ extension SlotMachine {
         switch tracker.exited(.init(status: Self.unknownStatus), at: now.instant) {
         case .leave(let why):
             checks?.note = "it is not restarted: \(why)"
-            status.healthReason = checks?.reason(status.healthReason) ?? ""
+            status.healthReason = checks?.reason ?? ""
             return []
         case .restart(let moment):
             let timer = newTimer()
