@@ -32,6 +32,19 @@ package func makeUnixSocket() -> CInt {
     return descriptor
 }
 
+/// The id of the user that connected to a socket for paths (`SO_PEERCRED` of socket(7)); nil if the system does not say.
+package func peerUser(of socket: CInt) -> UInt32? {
+    #if canImport(Darwin)
+    var (user, group) = (uid_t(), gid_t())
+    return getpeereid(socket, &user, &group) == 0 ? user : nil
+    #else
+    // `struct ucred`, which the C library declares only for _GNU_SOURCE.
+    var peer: (process: pid_t, user: uid_t, group: gid_t) = (0, 0, 0)
+    var length = socklen_t(MemoryLayout.size(ofValue: peer))
+    return getsockopt(socket, SOL_SOCKET, SO_PEERCRED, &peer, &length) == 0 ? peer.user : nil
+    #endif
+}
+
 extension stat {
     /// When the content of the file last changed.
     package var modificationTime: timespec {

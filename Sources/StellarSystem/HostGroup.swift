@@ -4,7 +4,7 @@ import Glibc
 package struct HostGroup: Sendable, Hashable {
     package let id: UInt32
 
-    /// More than the line of any group or user has; those of groups list their members.
+    /// More than the line of any group has, with its members.
     private static let bufferBytes = 1 << 16
     private static let maximumGroups = 1024
 
@@ -19,12 +19,10 @@ package struct HostGroup: Sendable, Hashable {
     /// Whether a user belongs to it, by the group of the user or by the list of the group. Asks the host each time, so a change
     /// counts at once.
     package func contains(user: UInt32) -> Bool {
-        var (entry, found) = (passwd(), UnsafeMutablePointer<passwd>?.none)
-        var buffer = [CChar](repeating: 0, count: Self.bufferBytes)
-        guard getpwuid_r(user, &entry, &buffer, buffer.count, &found) == 0, found != nil else { return false }
+        guard let entry = HostUser.entry(of: user) else { return false }
         var groups = [gid_t](repeating: 0, count: Self.maximumGroups)
         var count = Int32(groups.count)
-        guard getgrouplist(entry.pw_name, entry.pw_gid, &groups, &count) >= 0 else { return false }
+        guard getgrouplist(entry.name, entry.group, &groups, &count) >= 0 else { return false }
         return groups.prefix(Int(count)).contains(id)
     }
 }

@@ -112,6 +112,10 @@ struct ClusterNetworkTests {
             try await eventually("the daemons are out of reach") {
                 try await reached() == ["10.77.0.254 5000"] ? true : nil
             }
+            // Nor does it have a socket of the host: not that of the daemon, of Caddy or of containerd.
+            let find =
+                "find / -path /proc -prune -o -path /sys -prune -o -type s -print; tail -n +2 /proc/net/unix; echo end"
+            #expect(try await own.exec("probe.main.0", "sh", "-c", find).output == "end\n")
             /// Whether a node has logged a datagram of the container, which is no gossip.
             func getsDatagram(_ node: StellarCluster.Node) async throws -> Bool {
                 _ = try await own.exec("probe.main.0", "timeout", "1", "tftp", "-g", "-r", "x", node.address, "7946")

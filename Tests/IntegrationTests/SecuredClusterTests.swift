@@ -49,6 +49,13 @@ struct SecuredClusterTests {
                 #expect(member.status == 0, "\(address) \(member)")
                 let other = try await node.inside(["setpriv", "--reuid=9", "--regid=9", "--clear-groups"] + nodes)
                 #expect(other.status != 0, "\(address) \(other)")
+                let open = [BuiltProduct.path("sctl"), "--addr", address, "cluster", "admission", "open", "5m"]
+                #expect(
+                    try await node.inside(["setpriv", "--reuid=5", "--regid=60", "--clear-groups"] + open).status == 0
+                )
+            }
+            try await eventually("both commands have the name of the user") {
+                try await node.sctl("events").ranges(of: "by games").count == 2 ? true : nil
             }
         }
     }
@@ -58,7 +65,18 @@ struct SecuredClusterTests {
             let (first, second, third, fourth) = (
                 cluster.nodes[0], cluster.nodes[1], cluster.nodes[2], cluster.nodes[3]
             )
+            try await first.shiftClock(by: .zero)
             try await first.start()
+            func window(isClosed: Bool) async throws {
+                try await eventually("the window is closed: \(isClosed)") {
+                    try await first.sctl("cluster", "admission").contains("closed") == isClosed ? true : nil
+                }
+            }
+            // The first hour passes. A clock that goes back opens nothing.
+            for (seconds, isClosed) in [(0, false), (3601, true), (-3600, true), (0, false)] {
+                try await first.shiftClock(by: .seconds(seconds))
+                try await window(isClosed: isClosed)
+            }
             #expect(try await first.sctl("cluster", "admission", "close").contains("closed"))
             second.flags = ["--peer", first.address]
             try second.launch()
@@ -87,6 +105,8 @@ struct SecuredClusterTests {
             try await first.sctl("cluster", "admission", "open", "5m")
             try await fourth.responds()
             try await cluster.seeEachOther()
+            let events = try await first.sctl("events")
+            #expect(events.contains("admitted the node \(third.name) at \(third.address): token"), "\(events)")
         }
     }
 
@@ -131,8 +151,14 @@ struct SecuredClusterTests {
             try await cluster.seeEachOther()
 
             #expect(try await third.run("cluster", "remove", third.name).status != 0)
+            let own = "\(third.dataDirectory)/pki/node"
+            let call = [BuiltProduct.path("sctl"), "--addr", "\(second.address):9000", "cluster", "nodes"]
+            let files = ["--cert", "\(own).pem", "--key", "\(own).key", "--skip-verify"]
+            #expect(try await third.inside(call + files).status == 0)
             let removed = try await first.run("cluster", "remove", third.name)
             #expect(removed.status == 0, "\(removed)")
+            // As soon as the command returns, on another node, too.
+            #expect(try await third.inside(call + files).status == Self.refused)
             #expect(try await second.listed().map(\.node.id).sorted() == [first.name, second.name])
             // It has the certificate, the old gossip key, and the addresses.
             await third.stop()
@@ -183,12 +209,44 @@ struct SecuredClusterTests {
         }
     }
 
+    /// It would go on trusting the old authority.
+    @Test func noHostIsAdmittedDuringARotation() async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (first, host) = (cluster.nodes[0], cluster.nodes[1])
+            try await first.start()
+            func authorities(_ node: StellarCluster.Node) throws -> String {
+                try String(contentsOfFile: "\(node.dataDirectory)/pki/authority.pem", encoding: .utf8)
+            }
+            let old = try authorities(first)
+            async let rotation = first.run("cluster", "rotate")
+            try await eventually("there are two authorities") { try authorities(first) != old ? true : nil }
+            // The rotation is broken off.
+            first.kill()
+            _ = try await rotation
+            try await first.start()
+            host.flags = ["--peer", first.address]
+            try host.launch()
+            try await eventually("the host waits") { host.logs("changing its authority") ? true : nil }
+            try await first.sctl("cluster", "rotate")
+            try await host.responds()
+            #expect(try authorities(host) == authorities(first) && !authorities(host).contains(old))
+        }
+    }
+
     /// As a cluster of a version before this one.
     @Test func anOpenClusterTurnsIntoASecuredOne() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form(["--insecure"])
             let first = cluster.nodes[0]
             #expect(try await first.run("cluster", "secure").errors.contains("--insecure"))
+            // A token does not make a node of an open cluster a secured one.
+            await first.stop()
+            let flags = first.flags
+            first.flags = ["--peer", cluster.nodes[1].address, "--join", "stl1-token"]
+            try first.launch()
+            #expect(try await eventually("it ends") { first.daemon?.status } == 78)
+            #expect(first.logs("has the data of an open cluster"))
+            first.flags = flags
             for node in cluster.nodes {
                 await node.stop()
                 node.flags.removeAll { $0 == "--insecure" }

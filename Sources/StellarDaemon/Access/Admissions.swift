@@ -50,6 +50,7 @@ final class Admissions: Sendable {
     private let state: @Sendable (String) async -> ClusterMember.State?
     /// Whether the admission window is for a caller (``NearbyHosts``).
     private let isNear: @Sendable (Caller) -> Bool
+    private let events: EventLog?
     private let logger: Logger
     private let rate = Mutex(JoinRate())
     private let waiting = Mutex<[UInt64: Waiting]>([:])
@@ -62,9 +63,10 @@ final class Admissions: Sendable {
         keys: @escaping @Sendable () async -> [GossipKey],
         state: @escaping @Sendable (String) async -> ClusterMember.State?,
         isNear: @escaping @Sendable (Caller) -> Bool,
+        events: EventLog? = nil,
         logger: Logger
     ) {
-        (self.identity, self.records, self.mode) = (identity, records, mode)
+        (self.identity, self.records, self.mode, self.events) = (identity, records, mode, events)
         (self.keys, self.state, self.isNear, self.logger) = (keys, state, isNear, logger)
     }
 
@@ -74,6 +76,13 @@ final class Admissions: Sendable {
         let address = try count(caller)
         let (hello, nonces) = try await greet(requests, responses)
         let (authority, key) = (try identity.authority, Array(hello.publicKey))
+        // The rotation does not know this host, which would go on trusting the old authority.
+        guard !authority.isInRotation else {
+            throw AccessError(
+                .unavailable,
+                "the cluster is changing its authority; if that failed, repeat: sctl cluster rotate"
+            )
+        }
         let code = AdmissionCode(authority: authority, publicKey: key, nonces: nonces)
         try await check(hello.name)
         let reason = try await reason(for: hello, caller) { [self] in
@@ -89,6 +98,7 @@ final class Admissions: Sendable {
             "admitted a node",
             metadata: ["node": "\(hello.name)", "address": "\(address)", "reason": "\(reason)"]
         )
+        events?.add(CallLog.subject, "admitted the node \(hello.name) at \(address): \(reason)")
         try await records.setRemoved(hello.name, false)
         let own = AccessIdentity(cluster: identity.own.cluster, role: .node, name: hello.name)
         let expiry = identity.clock.now.expiry
@@ -115,6 +125,7 @@ final class Admissions: Sendable {
             "gave a login",
             metadata: ["name": "\(known.login.name)", "address": "\(address)", "token": "\(known.id)"]
         )
+        events?.add(CallLog.subject, "gave the login \(known.login.name) to \(address): token \(known.id)")
         return try await Credentials(identity: identity, records: records).grant(known.login, by: known.createdBy)
     }
 

@@ -80,3 +80,8 @@ struct AuthorityRotation: Sendable {
         }
     }
 }
+
+extension CertificateAuthority {
+    /// Whether it has the certificates of both the old and the new authority.
+    var isInRotation: Bool { certificate.ranges(of: "BEGIN CERTIFICATE").count > 1 }
+}

@@ -36,7 +36,7 @@ struct CallLog: Sendable {
     }
 
     /// Where an event of an app has the app.
-    private static let subject = "cluster"
+    static let subject = "cluster"
     private static let reporting = [StellarMethods.Application.serviceName, StellarMethods.Replicas.serviceName]
     /// They change nothing, so they are no events. The log has them, as they show more than the role `view` may see.
     private static let reading: Set<RPCMethod> = [

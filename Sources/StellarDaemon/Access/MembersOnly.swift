@@ -1,7 +1,6 @@
 import Logging
 import StellarAPI
 import StellarCore
-import StellarNet
 import StellarRPC
 import StellarSystem
 
@@ -15,7 +14,7 @@ struct MembersOnly: RPCAuthorizer {
     var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool = { _, _ in false }
     /// Whether a container has the address that may do what root may.
     var isTrustedContainer: @Sendable (IPv4Address) -> Bool = { _ in false }
-    /// Its users may do what root may; nil for none.
+    /// Its users have the role `admin`; nil for none.
     var admins: HostGroup?
     var events: EventLog?
     var logger: Logger
@@ -43,13 +42,14 @@ struct MembersOnly: RPCAuthorizer {
 
     /// What a caller may do; nil for a stranger.
     func role(of caller: Caller) -> AccessRole? {
-        if case .unix = caller { return caller.identity?.role ?? .node }
+        if case .unix = caller { return caller.identity?.role ?? (caller.user == 0 ? .node : .admin) }
         if let identity = identity(of: caller) { return identity.role }
         guard let ends = caller.ends else { return nil }
         if let host = HostPort(ends.client).flatMap({ IPv4Address($0.host) }), isTrustedContainer(host) { return .node }
         // Where the kernel cannot say whose the connection is, root still has the unix socket.
-        guard let user = try? SocketOwner.user(of: ends.client, connectedTo: ends.server) else { return nil }
-        return user == 0 || admins?.contains(user: user) ?? false ? .node : nil
+        guard let user = ends.user else { return nil }
+        if user == 0 { return .node }
+        return admins?.contains(user: user) ?? false ? .admin : nil
     }
 
     private func identity(of caller: Caller) -> AccessIdentity? {

@@ -13,9 +13,7 @@ enum NearbyHosts {
             return false
         }
         let own = AddressDetection.candidates().filter { $0.isUp }
-        if own.contains(where: { $0.address == address }) {
-            return (try? SocketOwner.user(of: ends.client, connectedTo: ends.server)) == 0
-        }
+        if own.contains(where: { $0.address == address }) { return ends.user == 0 }
         return own.contains { candidate in
             candidate.interface != bridge && !candidate.isForContainers && candidate.subnet?.contains(address) ?? false
         }

@@ -52,11 +52,14 @@ struct Permissions: Sendable {
     }
 
     /// Checks that an app takes no name below the wildcard host of an app that is not the caller's: it would get those requests.
+    /// A name that the app has already stays its own.
     func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(AccessError) {
+        func hosts(_ app: App) -> [String] { app.services.flatMap(\.endpoints).compactMap { $0.host?.lowercased() } }
+        let served = Set(others.first { $0.app.name == app.name }?.forms.flatMap(hosts) ?? [])
         let routes = ProxyRoutes(others.filter { !caller.covers($0.app.name) }).routes
         let holders = Dictionary(routes.map { ($0.key.host, $0.value.app) }) { first, _ in first }
-        for host in app.services.flatMap(\.endpoints).compactMap(\.host) {
-            guard let holder = holders["*" + host.lowercased().drop { $0 != "." }] else { continue }
+        for host in hosts(app) where !served.contains(host) {
+            guard let holder = holders["*" + host.drop { $0 != "." }] else { continue }
             throw AccessError(
                 .permissionDenied,
                 "the app \(holder) serves \(host); this needs a login for that app, too"

@@ -2,6 +2,7 @@ import Glibc
 import Logging
 import StellarAPI
 import StellarCore
+import StellarNet
 import StellarRPC
 import StellarStore
 import StellarSystem
@@ -66,6 +67,7 @@ struct APIArea: Sendable {
         var settings = RPCServerConfiguration(tls: tls)
         settings.maxMessageSize = maximumRequest
         settings.requestCheck = RequestCheck()
+        settings.localUser = { try? SocketOwner.user(of: $0.client, connectedTo: $0.server) }
         return settings
     }
 

@@ -32,12 +32,31 @@ enum AccessArea {
         }
         if access("\(configuration.dataDirectory)/stellar.db", F_OK) == 0 {
             if let prepared = try await prepared(configuration, logger) { return prepared }
-            guard try await wasSecured(configuration, logger) else { return nil }
+            guard try await wasSecured(configuration, logger) else {
+                try refuseToken(configuration)
+                return nil
+            }
             // The database came back without the identity, as from a backup. Nobody gets in because of that.
             logger.warning(
                 "the database is of a secured cluster, and the identity of this node is gone: it needs a new one"
             )
         }
+        return try await newIdentity(configuration, logger)
+    }
+
+    /// A node of an open cluster would serve everyone, while the person believes that the token has secured it.
+    private static func refuseToken(_ configuration: DaemonConfiguration) throws {
+        guard !configuration.joinToken.isEmpty else { return }
+        throw StartError(
+            "--join: \(configuration.dataDirectory) has the data of an open cluster; to join another one, start with an empty "
+                + "data directory",
+            status: .badConfiguration
+        )
+    }
+
+    /// Joins the cluster of the peers, or founds one.
+    private static func newIdentity(_ configuration: DaemonConfiguration, _ logger: Logger) async throws -> NodeIdentity
+    {
         let peers = otherPeers(configuration)
         guard configuration.joinToken.isEmpty || !peers.isEmpty else {
             throw StartError("--join: name a node of the token's cluster with --peer", status: .badConfiguration)
@@ -137,7 +156,7 @@ enum AccessArea {
 
 extension AccessParts {
     /// The parts of a secured cluster; nil for an open one.
-    init?(_ context: DaemonContext, _ cluster: ClusterOperations) {
+    init?(_ context: DaemonContext, _ cluster: ClusterOperations, events: EventLog) {
         guard let identity = context.identity else { return nil }
         let records = AccessRecords(store: cluster.store)
         let bridge = context.configuration.bridge
@@ -157,6 +176,7 @@ extension AccessParts {
                 keys: { await cluster.keyring.keys },
                 state: { name in await cluster.gossip.members().first { $0.name == name }?.state },
                 isNear: { NearbyHosts.contain($0, excluding: bridge) },
+                events: events,
                 logger: context.logger("access")
             ),
             gossipKeys: GossipKeys(

@@ -50,7 +50,7 @@ struct DaemonParts: Sendable {
             storeClients: storeClients,
             control: AccessControl(
                 context,
-                AccessParts(context, operations),
+                AccessParts(context, operations, events: runtime.reconciler.events),
                 operations,
                 events: runtime.reconciler.events
             ) { network.network.subnet }

@@ -1,7 +1,8 @@
 /// The client that made a call, as its connection identifies it.
 public enum Caller: Sendable, Hashable {
     /// A process of this host, over the unix socket at `path`. The mode of the socket's file decides who can connect.
-    case unix(path: String)
+    /// `user` is the id of its user when it connected; nil where the system does not say.
+    case unix(path: String, user: UInt32? = nil)
     /// A host that reached the port, over plain TCP.
     case tcp(Ends)
     /// The same over TLS. The certificate is nil where the client sent none; one that was sent is verified
@@ -14,9 +15,11 @@ public enum Caller: Sendable, Hashable {
         public var client: String
         /// The one that the client dialed, such as `10.0.0.2:9000`.
         public var server: String
+        /// The id of the client's user, if the client is on this host (``RPCServerConfiguration/localUser``).
+        public var user: UInt32?
 
-        public init(client: String, server: String) {
-            (self.client, self.server) = (client, server)
+        public init(client: String, server: String, user: UInt32? = nil) {
+            (self.client, self.server, self.user) = (client, server, user)
         }
     }
 
@@ -35,7 +38,7 @@ public enum Caller: Sendable, Hashable {
     /// The remote address, such as `10.0.0.1:41200`; of a unix socket, which has none, its path: `unix:///run/x.sock`.
     public var address: String {
         switch self {
-        case .unix(let path): RPCAddress.unix(path: path).description
+        case .unix(let path, _): RPCAddress.unix(path: path).description
         case .tcp(let ends), .tls(let ends, _): ends.client
         }
     }
@@ -46,6 +49,11 @@ public enum Caller: Sendable, Hashable {
         case .unix: nil
         case .tcp(let ends), .tls(let ends, _): ends
         }
+    }
+
+    /// The id of its user; nil unless it is known to be a process of this host.
+    public var user: UInt32? {
+        if case .unix(_, let user) = self { user } else { ends?.user }
     }
 
     public var usesTLS: Bool {

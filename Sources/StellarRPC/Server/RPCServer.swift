@@ -167,7 +167,7 @@ public final class RPCServer: Sendable {
     ) throws {
         let connection = ServerConnection(
             shared: shared,
-            caller: caller(channel, at: address),
+            caller: caller(channel, at: address, shared.configuration),
             eventLoop: channel.eventLoop
         )
         guard shared.add(connection.mailbox, from: host(of: channel.remoteAddress), calls: connection.openCalls) else {
@@ -202,11 +202,20 @@ public final class RPCServer: Sendable {
     }
 
     /// The client of an accepted connection. The TLS handshake comes later.
-    private static func caller(_ channel: any Channel, at address: RPCAddress) -> Caller {
+    private static func caller(
+        _ channel: any Channel,
+        at address: RPCAddress,
+        _ configuration: RPCServerConfiguration
+    ) -> Caller {
         switch address {
-        case .unix(let path): return .unix(path: path)
+        case .unix(let path):
+            let pipeline = channel.pipeline.syncOperations
+            let user = try? pipeline.withUnsafeTransportIfAvailable(of: NIOBSDSocket.Handle.self, peerUser(of:))
+            return .unix(path: path, user: user.flatMap { $0 })
         case .tcp:
-            return .tcp(Caller.Ends(client: text(of: channel.remoteAddress), server: text(of: channel.localAddress)))
+            var ends = Caller.Ends(client: text(of: channel.remoteAddress), server: text(of: channel.localAddress))
+            ends.user = configuration.localUser?(ends)
+            return .tcp(ends)
         }
     }
 

@@ -13,6 +13,10 @@ public struct RPCServerConfiguration: Sendable {
     /// Checks the requests of methods that take one, before their handlers decode them.
     public var requestCheck: (any RPCRequestCheck)?
 
+    /// Finds the id of the user at the other end of a new TCP connection; returns nil for a client of another host. It runs on
+    /// the event loop, so it must not wait.
+    public var localUser: (@Sendable (Caller.Ends) -> UInt32?)?
+
     /// The limits of one client, and of all together.
     public var limits = RPCServerLimits()
 

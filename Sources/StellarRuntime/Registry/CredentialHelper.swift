@@ -38,7 +38,7 @@ package struct CredentialHelper: Sendable, Hashable {
     ///
     /// - Parameters:
     ///   - server: the address as docker saves it: a host, `https://index.docker.io/v1/` for Docker Hub.
-    ///   - environment: the helper's whole environment; `PATH` lists the folders to search for it.
+    ///   - environment: the helper gets it without `STELLAR_*`; `PATH` lists the folders to search for it.
     /// - Returns: `.none` if the helper has no credentials for the server.
     /// - Throws: ``Failure``; CancellationError.
     package func credentials(
@@ -50,7 +50,8 @@ package struct CredentialHelper: Sendable, Hashable {
         let run = ProgramRun(
             path: path,
             arguments: ["get"],
-            environment: environment,
+            // The daemon's own variables can have a token or a key.
+            environment: environment.filter { !$0.key.hasPrefix("STELLAR_") },
             input: Array(server.utf8),
             outputLimit: Self.outputLimit,
             timeLimit: timeLimit

@@ -90,8 +90,11 @@ import Testing
         return (try? permissions.check(App(name: "shop", services: [service]), by: .unix(path: ""))) == nil
     }
 
-    @Test(arguments: [("shop", "Login.bank.org", true), ("shop", "shop.org", false), ("*", "login.bank.org", false)])
-    func aLoginTakesNoNameBelowTheWildcardOfAnotherApp(apps: String, host: String, isRefused: Bool) {
+    @Test(arguments: [
+        ("shop", "Login.bank.org", true), ("shop", "shop.org", false), ("*", "login.bank.org", false),
+        ("shop", "Had.bank.org", false),
+    ])
+    func aLoginTakesNoNameBelowTheWildcardOfAnotherApp(pattern: String, host: String, isRefused: Bool) {
         func app(_ name: String, _ host: String) -> App {
             var service = Service(name: "web", image: "web")
             service.endpoints = [endpoint { _ in }]
@@ -99,7 +102,7 @@ import Testing
             return App(name: name, services: [service])
         }
         var owner = AccessIdentity(cluster: "c", role: .deploy, name: "ci")
-        owner.apps = [apps]
+        owner.apps = [pattern]
         let certificate = RPCPeerCertificate(
             subject: "",
             commonName: nil,
@@ -110,7 +113,8 @@ import Testing
         assignment[ContainerID(app: "bank", service: "web", replica: 0)] = "a"
         let bank = DesiredApp(app: app("bank", "*.bank.org"), assignment: assignment, createdAt: 0)
         let caller = Caller.tls(.init(client: "", server: ""), certificate: certificate)
-        #expect(((try? Permissions().checkHosts(of: app("shop", host), among: [bank], by: caller)) == nil) == isRefused)
+        let apps = [bank, DesiredApp(app: app("shop", "had.bank.org"), assignment: Assignment(), createdAt: 0)]
+        #expect(((try? Permissions().checkHosts(of: app("shop", host), among: apps, by: caller)) == nil) == isRefused)
     }
 
     @Test func deployCannotMakeItselfRoot() {

@@ -1,3 +1,4 @@
+import Glibc
 import NIOCore
 import StellarRPC
 import StellarTestKit
@@ -41,7 +42,7 @@ import Testing
     @Test func aCallerOverAUnixSocketHasItsPath() async throws {
         let path = ConnectionLifeTests.path()
         let caller = try #require(try await caller(unixPath: path))
-        #expect(caller == .unix(path: path))
+        #expect(caller == .unix(path: path, user: geteuid()))
         #expect(caller.transport == .unix)
         #expect(caller.address == "unix://\(path)")
         #expect(!caller.usesTLS)

@@ -24,17 +24,17 @@ struct CredentialHelperTests {
             try Self.install("test", script, in: directory)
             return try await CredentialHelper(name: "test", file: "c.json").credentials(
                 for: server,
-                environment: ["PATH": "\(directory):/usr/bin:/bin", "KEEPER": "secret"],
+                environment: ["PATH": "\(directory):/usr/bin:/bin", "KEEPER": "secret", "STELLAR_JOIN": "token"],
                 timeLimit: timeLimit
             )
         }
     }
 
     @Test func credentialsOfTheHelperAreRead() async throws {
-        // The server is on standard input without a line end; the environment is the daemon's.
+        // The server is on standard input without a line end; the environment is the daemon's, without its own variables.
         let script = #"""
             server=$(cat)
-            printf '{"ServerURL":"%s","Username":"%s","Secret":"%s"}' "$server" "at $server" "$KEEPER"
+            printf '{"ServerURL":"%s","Username":"%s","Secret":"%s"}' "$server" "at $server" "$KEEPER$STELLAR_JOIN"
             """#
         #expect(try await ask(script) == .basic(user: "at r.example:5000", password: "secret"))
         let token = #"echo '{"ServerURL": "x", "Username": "<token>", "Secret": "refresh"}'"#

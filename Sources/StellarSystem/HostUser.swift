@@ -1,0 +1,23 @@
+import Glibc
+
+/// This host's users (passwd(5)).
+package enum HostUser {
+    /// More than the line of any user has.
+    private static let bufferBytes = 1 << 14
+
+    /// The name of a user; its number where the host has no name for it.
+    package static func name(of user: UInt32) -> String {
+        user == 0 ? "root" : entry(of: user)?.name ?? "user \(user)"
+    }
+
+    /// The name and the own group of a user; nil where the host does not know it.
+    static func entry(of user: UInt32) -> (name: String, group: gid_t)? {
+        withUnsafeTemporaryAllocation(of: CChar.self, capacity: bufferBytes) { buffer in
+            var (entry, found) = (passwd(), UnsafeMutablePointer<passwd>?.none)
+            guard let start = buffer.baseAddress, getpwuid_r(user, &entry, start, buffer.count, &found) == 0,
+                found != nil
+            else { return nil }
+            return (String(cString: entry.pw_name), entry.pw_gid)
+        }
+    }
+}
