@@ -8,6 +8,7 @@ import Testing
 struct WireStatesTests {
     @Test func clientsKnowEveryState() {
         #expect(SlotState.allCases.allSatisfy { ReplicaState(rawValue: $0.rawValue) != nil })
+        #expect(PullStep.State.allCases.allSatisfy { PullState(rawValue: $0.rawValue) != nil })
         #expect(NodeView.Status.allCases.allSatisfy { NodeStatus(rawValue: $0.rawValue) != nil })
         #expect(AppCoordinator.MoveStep.allCases.allSatisfy { VolumeStep(rawValue: $0.rawValue) != nil })
     }

@@ -8,6 +8,11 @@ package enum ReplicaState: String, Sendable {
     case waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting, removed
 }
 
+/// What a pull does with an image, or with one of its layers.
+package enum PullState: String, Sendable {
+    case resolving, resolved, waiting, downloading, exists, downloaded, unpacking, done
+}
+
 /// A node, as the others see it.
 package enum NodeStatus: String, Sendable {
     case alive, suspect, dead, left, unreachable, unknown

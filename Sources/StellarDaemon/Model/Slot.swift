@@ -54,7 +54,7 @@ struct SlotProgress: Sendable, Hashable {
 
 /// One line of a pull's progress.
 struct PullStep: Sendable, Hashable {
-    enum State: String, Sendable, Hashable {
+    enum State: String, Sendable, Hashable, CaseIterable {
         case resolving, resolved, waiting, downloading, exists, downloaded, unpacking, done
     }
 

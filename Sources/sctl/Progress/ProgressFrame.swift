@@ -71,7 +71,7 @@ struct ProgressFrame {
 }
 
 extension ProgressModel.Download {
-    var isDone: Bool { ["done", "exists", "downloaded"].contains(status) }
+    var isDone: Bool { [.done, .exists, .downloaded].contains(PullState(rawValue: status)) }
 }
 
 extension String {
