@@ -65,10 +65,23 @@ struct CertificateOrderTests {
             try await late.start()
             for node in [first, late] {
                 for host in hosts {
-                    try await eventually("\(node.name) has the certificate of \(host)") {
-                        try await certificate(host, node) == certificates[host] ? true : nil
+                    // The first one that it serves.
+                    let served = try await eventually("\(node.name) serves \(host)") {
+                        try await certificate(host, node)
                     }
+                    #expect(served == certificates[host])
                 }
+            }
+            // New processes of Caddy, one of them without its files, order nothing.
+            try await first.sctl("apps", "delete", "many")
+            try await eventually("Caddy has ended") { try await certificate(hosts[0], late) == nil ? true : nil }
+            await late.stop()
+            TemporaryDirectory.remove("\(late.dataDirectory)/proxy")
+            try await late.start()
+            try await first.sctl("apps", "create", "-f", "\(first.directory)/app.json")
+            for node in cluster.nodes {
+                let served = try await eventually("\(node.name) serves again") { try await certificate(hosts[0], node) }
+                #expect(served == certificates[hosts[0]])
             }
             #expect(authority.issued() == hosts.count)
             // One authority for private names, too.

@@ -30,6 +30,8 @@ struct ClientProgramTests {
                 let found = try await first.run("exec", "shop.client.0", "--", "sh", "-c", command).output
                 #expect(found.contains("shop.page.0.stellar"), "\(command): \(found)")
             }
+            #expect(try await first.sctl("nameserver", "lookup", "--app", "shop", "page").contains(page))
+            #expect(try await first.run("nameserver", "lookup", "page").status == 4)
             for command in ["musl-lookup nobody", "getent hosts nobody"] {
                 #expect(
                     try await first.run("exec", "shop.client.0", "--", "sh", "-c", command).status != 0,

@@ -93,6 +93,22 @@ struct PortTests {
         }
     }
 
+    /// As on a host with Docker, which forwards only what a rule allows.
+    @Test func portsByPlaceAndRangeWorkBehindAFirewall() async throws {
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let (node, client) = (cluster.nodes[0], cluster.nodes[1])
+            #expect(try await node.inside("iptables", "-P", "FORWARD", "DROP").status == 0)
+            try await node.start()
+            let ports = #""eth0:81:80", "\#(node.address)/32:82:80", "127.0.0.1:83:80", "90-91:79-80""#
+            try await node.sctl("apps", "create", "-f", node.file("app.json", Self.app("app", image, ports)))
+            for port in [81, 82, 91] { try await client.reads("\(node.address):\(port)", "app.page.0") }
+            try await node.reads("127.0.0.1:83", "app.page.0")
+            for port in [83, 90] { #expect(try await client.read("\(node.address):\(port)") == nil) }
+            for port in [81, 82] { #expect(try await node.read("127.0.0.1:\(port)") == nil) }
+        }
+    }
+
     @Test func takenPortsAreRefusedByName() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())

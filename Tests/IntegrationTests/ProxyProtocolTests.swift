@@ -61,6 +61,64 @@ struct ProxyProtocolTests {
         }
     }
 
+    @Test func settingsOfAnEndpointTakeEffect() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let (image, node) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
+            node.flags = ["--proxy-acme-directory", "https://127.0.0.1:1/directory"]
+            try await node.start()
+            let settings = """
+                "limits": "1KB", "timeouts": "1s", "compress": true, "headers": {"X-Part": "page"},
+                "proxy_upstream_headers": {"X-Echo": "\(String(repeating: "echo", count: 200))"}
+                """
+            // No public authority issues certificates for these.
+            let names = ["nas", "a.b.c.d.e.f.test"]
+            try await create(
+                "web",
+                image,
+                [Self.endpoint("web.test", 8080, settings)] + names.map { Self.endpoint($0) },
+                on: node
+            )
+            for name in names { try await serves("https://\(name)/", on: node) }
+            try await serves("http://web.test/", on: node)
+            let page = try await node.request("http://web.test/echo", "-i", "--compressed")
+            for part in ["X-Part: page", "Content-Encoding: ", "echoecho"] { #expect(page.contains(part), "\(page)") }
+            for (bytes, isTaken) in [(900, true), (1100, false)] {
+                let body = String(repeating: "x", count: bytes)
+                #expect((try await node.request("http://web.test/upload", "-d", body) == "\(bytes)") == isTaken)
+            }
+            #expect(try await node.request("http://web.test/silent", "-d", "", "-w", "%{http_code}") == "504")
+        }
+    }
+
+    /// Clients in the cluster resolve the name of a service for each request.
+    @Test func noRequestByNameFailsInARollout() async throws {
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            let (image, first) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
+            try await cluster.form()
+            try await cluster.haveRoutes()
+            func deploy(_ name: String, _ command: String, _ more: String = "") async throws {
+                try await first.sctl(
+                    "apps",
+                    "create",
+                    "-f",
+                    first.file("app.json", shellApp(name, image, command, more))
+                )
+            }
+            let more = #", "replicas": 4, "update": {"min_healthy_time": "1s", "max_parallel": 2}"#
+            let check = #", "health_check": {"type": "tcp", "port": 8080, "interval": "200ms"}"#
+            try await deploy("web", "V=1 exec /webapp serve 8080", more + check)
+            try await deploy("client", "exec /webapp resolve web.main.stellar:8080", #", "restart": false"#)
+            try await eventually("the clients run") {
+                try await first.sctl("logs", "client").contains("ready") ? true : nil
+            }
+            try await deploy("web", "V=2 exec /webapp serve 8080", more + check)
+            try await first.sctl("apps", "restart", "web")
+            try await first.sctl("apps", "scale", "web", "1")
+            let output = try await first.sctl("logs", "client")
+            #expect(output.split(separator: "\n").count == 1, "\(output.prefix(2000))")
+        }
+    }
+
     @Test func connectionsOfAllKindsOutliveADeployToAnotherPort() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let (image, program) = (try await cluster.push("webapp", WebApp.image()), try await WebApp.program())

@@ -325,6 +325,26 @@ struct AppsOnManyNodesTests {
         }
     }
 
+    @Test func whyNamesTheAppThatKeptAHostAfterASplit() async throws {
+        try await FakeNodes.with(["n1", "n2"]) { nodes in
+            var service = Service.sample("web")
+            service.endpoints = [Endpoint(service: "http", protocol: .http, host: "shop.test", port: 80)]
+            for (app, here, there) in [("first", "n1", "n2"), ("second", "n2", "n1")] {
+                nodes.takeDown(there)
+                try await nodes[here].apps.create(.sample(app, [service])) { _ in }
+                nodes.bringBack(there)
+            }
+            try await nodes.exchangeAll()
+            for node in ["n1", "n2"] {
+                try await eventually("\(node) names the older app") {
+                    try await nodes[node].view.why("second").contains { $0.contains("shop.test for first") }
+                        ? true : nil
+                }
+                #expect(try await !nodes[node].view.why("first").contains { $0.contains("shop.test for") })
+            }
+        }
+    }
+
     @Test func whyListsTheWriterAndEachNodesState() async throws {
         try await FakeNodes.with(["n1", "n2"]) { nodes in
             try nodes["n2"].host.state.withLock { $0.exitsAtOnce["job"] = 3 }

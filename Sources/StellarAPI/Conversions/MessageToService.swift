@@ -178,12 +178,17 @@ private struct WireReader {
             return nil
         }
         var members = ObjectBuilder()
-        let ignored = [
-            ("upstreams", !server.upstreams.isEmpty), ("health_check", server.hasHealthCheck),
-            ("preset", !server.preset.isEmpty),
+        let refused = [
+            ("upstreams", !server.upstreams.isEmpty, "the upstreams are the replicas of the service"),
+            ("health_check", server.hasHealthCheck, "nodes check their own replicas, by the service's health_check"),
+            // The proxy always does what these two of the original ask for.
+            (
+                "preset", !["", "transparent", "websocket"].contains(server.preset),
+                "the presets are transparent and websocket"
+            ),
         ]
-        for (field, isSet) in ignored where isSet {
-            errors.append(AppFileError(path: "\(path).\(field)", message: "is not supported; leave it out"))
+        for (field, isSet, reason) in refused where isSet {
+            errors.append(AppFileError(path: "\(path).\(field)", message: "is not supported: \(reason); leave it out"))
         }
         members.add("path", text: server.path)
         if server.stripPath { members.add("strip_path", .bool(true)) }

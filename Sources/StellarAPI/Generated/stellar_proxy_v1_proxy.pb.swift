@@ -237,7 +237,7 @@ public nonisolated struct ProxyStatusResponse: Sendable {
   /// unused, running or failed.
   public var state: String = String()
 
-  /// Why it does not run.
+  /// Why it does not run; of one that runs, what is wrong with it.
   public var reason: String = String()
 
   public var pid: Int32 = 0

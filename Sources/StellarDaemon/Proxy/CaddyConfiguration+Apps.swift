@@ -22,6 +22,10 @@ extension CaddyConfiguration.Apps {
                 directives: directives[options.directives]
             )
         }
+        internalHosts = secure.subtracting(proxied.certificates.keys).sorted().filter { host in
+            PrivateDomain.contains(host)
+                && host.utf8.count { $0 == UInt8(ascii: ".") } > CaddyConfiguration.privateDepth
+        }
         for (host, source) in proxied.certificates.sorted(by: { $0.key < $1.key }) {
             guard let files = CaddyConfiguration.CertificateFiles(source), !unusable.contains(files) else {
                 internalHosts.append(host)

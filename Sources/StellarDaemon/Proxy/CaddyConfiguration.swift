@@ -57,10 +57,12 @@ struct CaddyConfiguration: Sendable, Hashable {
     static let refresh = "100ms"
     /// How long a request waits for a replica that takes it.
     static let defaultTryDuration = Duration.seconds(5)
-    /// Domains that no public authority issues certificates for. Caddy compares label by label, so each depth is listed.
-    private static let internalDomains = PrivateDomain.all.flatMap { domain in
-        (0...4).map { String(repeating: "*.", count: $0) + domain }
-    }
+    /// Private names with up to this many dots need no place in ``Apps/internalHosts``.
+    static let privateDepth = 4
+    /// Names that no public authority issues certificates for. Caddy compares label by label, so each depth is listed.
+    private static let internalDomains =
+        ["*"]
+        + PrivateDomain.all.flatMap { domain in (1...privateDepth).map { String(repeating: "*.", count: $0) + domain } }
 
     var text: String { root.text(indented: false) }
 

@@ -255,7 +255,12 @@ actor NodeProxy {
         let end = ContinuousClock.now + timeout
         try? await Task.sleep(for: Self.refreshTime)
         while ContinuousClock.now < end {
-            guard let busy = try? await admin.requests(), !targets.isDisjoint(with: busy.keys) else { return }
+            if let busy = try? await admin.requests() {
+                if targets.isDisjoint(with: busy.keys) { return }
+            } else if parts.running(.caddy) == nil {
+                // One that only responds late may still have requests.
+                return
+            }
             try? await Task.sleep(for: Self.drainInterval)
         }
     }
@@ -346,11 +351,11 @@ actor NodeProxy {
             try parts.start(.names, program: parts.ownProgram, arguments)
         }
         guard !hasCaddy else { return }
-        for port in [settings.httpPort, settings.httpsPort] {
+        for (port, flag) in [(settings.httpPort, "--proxy-http-port"), (settings.httpsPort, "--proxy-https-port")] {
             guard let holder = PortHolder.ofTCP(port: port) else { continue }
             throw DiskError(
                 .failedPrecondition,
-                "port \(port) is taken by \(holder); stop it, or set another --proxy-http-port"
+                "port \(port) is taken by \(holder); stop it, or set another \(flag)"
             )
         }
         try Disk.replace(parts.configurationFile, with: configuration.text, mode: 0o600)

@@ -6,6 +6,7 @@ import SwiftProtobuf
 /// Takes a replica out of the names, proxies and published ports of all nodes, before it stops.
 struct ReplicaDrain: Sendable {
     var cluster: ClusterOperations
+    var book: LiveAppBook
     var directory: ServiceDirectory
     var proxy: NodeProxy
     var ports: NodePorts
@@ -18,6 +19,9 @@ struct ReplicaDrain: Sendable {
     private static let recently = Duration.seconds(60)
     /// Its port refuses at once where only the daemon is gone.
     private static let quickLimit = Duration.milliseconds(500)
+
+    /// For a client that has just resolved the name of the service, to connect and have its response. Proxies wait as long.
+    private static let nameGrace = Duration.milliseconds(250)
 
     /// Returns when no node leads anyone to the replica, and no proxy has requests of it under way, or after the limit.
     func callAsFunction(_ id: ContainerID, _ replica: Replica) async {
@@ -37,6 +41,10 @@ struct ReplicaDrain: Sendable {
             await proxy.drained(targets, within: replica.drainTimeout)
         } there: { node in
             try await node.drain(request)
+        }
+        // Where the whole service ends, the next request fails anyway.
+        if targets.isEmpty, book.current.apps[id.app]?.nodes(of: id.service).isEmpty == false {
+            try? await Task.sleep(for: min(Self.nameGrace, replica.drainTimeout))
         }
     }
 

@@ -73,7 +73,9 @@ struct ProxyService: Sendable {
 
     private func status() async -> ProxyStatusResponse {
         let (state, routes, settings) = (await proxy.status, await proxy.routes.routes, proxy.settings)
+        let problem = await proxy.problem
         return .with { response in
+            response.reason = problem ?? ""
             switch state {
             case .unused: response.state = ProxyState.unused.rawValue
             case .running(let pid): (response.state, response.pid) = (ProxyState.running.rawValue, pid)

@@ -26,7 +26,7 @@ struct DaemonParts: Sendable {
         let book = LiveAppBook(store: disk.store, logger: context.logger("apps"))
         let proxy = proxy(context, disk, book, operations)
         let ports = ports(context, disk, network, book)
-        let drain = ReplicaDrain(cluster: operations, directory: disk.directory, proxy: proxy, ports: ports)
+        let drain = ReplicaDrain(cluster: operations, book: book, directory: disk.directory, proxy: proxy, ports: ports)
         let runtime = RuntimeArea.make(
             context,
             disk,

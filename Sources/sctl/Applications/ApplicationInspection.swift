@@ -6,9 +6,11 @@ import SwiftProtobuf
 /// the labels, the endpoints and the replicas.
 struct ApplicationInspection {
     let app: ApplicationApp
+    private let proxy: ProxyStatusResponse?
 
-    init(_ app: ApplicationApp) {
-        self.app = app
+    /// - Parameter proxy: has the ports for URLs; without it they are the usual ones.
+    init(_ app: ApplicationApp, proxy: ProxyStatusResponse? = nil) {
+        (self.app, self.proxy) = (app, proxy)
     }
 
     var text: String {
@@ -38,7 +40,7 @@ struct ApplicationInspection {
         }
         return names.sorted().map { name in
             let replicas = (containers[name] ?? []).sorted { ReplicaName($0.name) < ReplicaName($1.name) }
-            return ServiceBlock(name: name, replicas: replicas)
+            return ServiceBlock(name: name, replicas: replicas, proxy: proxy)
         }
     }
 }
@@ -67,6 +69,7 @@ private struct ServiceBlock {
     let name: String
     /// At least one; they are alike but for their place.
     let replicas: [RuntimeService]
+    let proxy: ProxyStatusResponse?
 
     var lines: [String] {
         guard let first = replicas.first else { return [] }
@@ -85,7 +88,7 @@ private struct ServiceBlock {
             for endpoint in first.endpoints { lines += Self.lines(endpoint) }
         }
         let places =
-            first.endpoints.compactMap(\.url)
+            first.endpoints.compactMap { $0.url(at: proxy) }
             + first.ports.map { port in
                 port.mode.isEmpty ? "port \(port.port)" : "port \(port.port) (\(port.mode))"
             }
@@ -164,10 +167,12 @@ private struct ServiceBlock {
 
 extension RuntimeEndpoint {
     /// `https://www.example.org/`; nil where the proxy does not serve it.
-    var url: String? {
+    func url(at proxy: ProxyStatusResponse?) -> String? {
         guard self.protocol == .http, !host.isEmpty else { return nil }
         let server = (try? RadiantServer(serializedBytes: endpointConfig.value)) ?? RadiantServer()
-        return "\(server.tls ? "https" : "http")://\(host)\(server.path)/"
+        let (scheme, usual, port) = server.tls ? ("https", 443, proxy?.httpsPort) : ("http", 80, proxy?.httpPort)
+        let suffix = port.flatMap { $0 == usual ? nil : ":\($0)" } ?? ""
+        return "\(scheme)://\(host)\(suffix)\(server.path)/"
     }
 }
 

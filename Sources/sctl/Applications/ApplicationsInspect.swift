@@ -40,7 +40,9 @@ struct ApplicationsInspect: Verb {
         } else if format == "json" || globals.output == .json {
             console.print(app.jsonText(indent: 1))
         } else {
-            console.writeOut(ApplicationInspection(app).text)
+            let isServed = app.services.contains { $0.endpoints.contains { $0.protocol == .http } }
+            let proxy = isServed ? try? await withClient { try await $0.proxy.status() } : nil
+            console.writeOut(ApplicationInspection(app, proxy: proxy).text)
         }
     }
 

@@ -74,7 +74,7 @@ extension RuntimePublishedPort: JSONMessage {
 
 extension RuntimeEndpoint: JSONMessage {
     var members: KeyValuePairs<String, any JSONValue> {
-        ["service": service, "protocol": `protocol`.text, "host": host, "port": port, "url": url]
+        ["service": service, "protocol": `protocol`.text, "host": host, "port": port, "url": url(at: nil)]
     }
 }
 

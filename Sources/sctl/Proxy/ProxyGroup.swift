@@ -73,7 +73,9 @@ struct ProxyStatus: PlainVerb {
             }
         var table = Table("HOST", "APP", "TLS", "REPLICAS")
         for host in status.hosts { table.add(host.name, host.app, host.tls ? "yes" : "no", "\(host.replicas)") }
-        return "The proxy \(state).\n" + (status.hosts.isEmpty ? "" : "\n\(table.text)")
+        let problem =
+            status.proxyState == .running && !status.reason.isEmpty ? "Problem: \(status.reason.singleLine)\n" : ""
+        return "The proxy \(state).\n" + problem + (status.hosts.isEmpty ? "" : "\n\(table.text)")
     }
 }
 

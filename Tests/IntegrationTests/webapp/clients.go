@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math/rand"
 	"net"
 	"net/http"
 	"os"
@@ -142,4 +143,26 @@ func load(host, other, pause string) {
 	all.Wait()
 	sort.Ints(times)
 	fmt.Println(len(times), failed, closed, times[len(times)*99/100])
+}
+
+// The dialer of Go would try the other addresses of a name; many clients do not.
+func resolve(place string) {
+	name, port, _ := strings.Cut(place, ":")
+	web := &http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}
+	request := func() error {
+		addresses, err := net.DefaultResolver.LookupIP(context.Background(), "ip4", name+".")
+		if err == nil {
+			_, err = text(web.Post("http://"+addresses[rand.Intn(len(addresses))].String()+":"+port, "", nil))
+		}
+		return err
+	}
+	for request() != nil {
+		time.Sleep(100 * time.Millisecond)
+	}
+	fmt.Println("ready")
+	for range time.Tick(2 * time.Millisecond) {
+		if err := request(); err != nil {
+			log.Print(err)
+		}
+	}
 }

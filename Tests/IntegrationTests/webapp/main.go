@@ -12,6 +12,7 @@ const usage = `usage:
   webapp streams HOST BYTES         tries a websocket, server-sent events and an upload
   webapp attack HOST                sends requests that no browser sends, and prints their statuses
   webapp load HOST OTHER PAUSE      requests pages of HOST, with websockets open to OTHER, until SIGTERM
+  webapp resolve NAME:PORT          requests pages, each after a query for the name, and logs those that fail
   webapp limit ADDRESS URL CERTIFICATE KEY FILE
                                     a slow front of an ACME authority, which refuses orders until FILE exists`
 
@@ -26,6 +27,8 @@ func main() {
 		attack(words[1])
 	case count == 4 && words[0] == "load":
 		load(words[1], words[2], words[3])
+	case count == 2 && words[0] == "resolve":
+		resolve(words[1])
 	case count == 6 && words[0] == "limit":
 		limit(words[1], words[2], words[3], words[4], words[5])
 	default:

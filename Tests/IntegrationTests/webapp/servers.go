@@ -26,6 +26,10 @@ func serve(port string) {
 	http.HandleFunc("/", func(out http.ResponseWriter, request *http.Request) {
 		fmt.Fprintln(out, request.Proto, request.TLS != nil)
 	})
+	http.HandleFunc("/echo", func(out http.ResponseWriter, request *http.Request) {
+		fmt.Fprintln(out, request.Header.Get("X-Echo"))
+	})
+	http.HandleFunc("/silent", func(_ http.ResponseWriter, request *http.Request) { <-request.Context().Done() })
 	http.HandleFunc("/smuggled", func(http.ResponseWriter, *http.Request) { log.Print("smuggled") })
 	http.Handle("/socket", websocket.Handler(func(socket *websocket.Conn) { io.Copy(socket, socket) }))
 	http.HandleFunc("/events", func(out http.ResponseWriter, request *http.Request) {

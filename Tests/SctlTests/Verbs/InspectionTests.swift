@@ -58,6 +58,13 @@ struct InspectionTests {
         #expect(ApplicationsList.status(of: app) == "running")
     }
 
+    @Test(arguments: [(80, "http://shop.test/"), (8080, "http://shop.test:8080/")])
+    func aURLHasThePortOfTheProxy(port: UInt32, url: String) {
+        let endpoint = RuntimeEndpoint.with { ($0.protocol, $0.host) = (.http, "shop.test") }
+        let app = ApplicationApp.with { $0.services = [Self.container("shop.web.0") { $0.endpoints = [endpoint] }] }
+        #expect(ApplicationInspection(app, proxy: .with { $0.httpPort = port }).text.contains("- \(url)\n"))
+    }
+
     @Test("Additions follow the README's lines: other labels, endpoints, replicas by number")
     func extended() {
         let app = ApplicationApp.with {

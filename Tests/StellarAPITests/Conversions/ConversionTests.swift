@@ -138,6 +138,16 @@ import Testing
         #expect(try Service(service) == app.services[0])
     }
 
+    @Test(arguments: [("transparent", true), ("websocket", true), ("fastcgi", false)])
+    func presetsOfTheOriginalAreTheDefault(preset: String, isAccepted: Bool) throws {
+        let plain = try AppFile.parse(Self.file).services[0]
+        var service = RuntimeService(plain)
+        var server = try RadiantServer(serializedBytes: service.endpoints[0].endpointConfig.value)
+        server.preset = preset
+        service.endpoints[0].endpointConfig.value = try server.serializedBytes()
+        #expect((try? Service(service)) == (isAccepted ? plain : nil))
+    }
+
     @Test func requestsAreCheckedByTheRulesOfTheFile() throws {
         var request = ApplicationCreateRequest(try AppFile.parse(Self.file))
         request.name = "Shop"

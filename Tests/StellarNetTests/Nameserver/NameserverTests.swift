@@ -221,6 +221,39 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         await server.stop()
     }
 
+    /// One client holds all connections that it may have with queries that never end, and another one reads no response.
+    @Test func slowAndLargeStreamsHoldUpNobodyElse() async throws {
+        let (server, port) = try await server(records)
+        func connect(from host: String, _ bytes: ByteBuffer, reads: Bool = true) async throws -> any Channel {
+            let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                .channelOption(.autoRead, value: reads).bind(to: SocketAddress(ipAddress: host, port: 0))
+                .connect(host: "127.0.0.1", port: port).get()
+            channel.writeAndFlush(bytes, promise: nil)
+            return channel
+        }
+        let largest = ByteBuffer(bytes: [0xff, 0xff] + [UInt8](repeating: 0xc0, count: 65_535))
+        var slow: [any Channel] = []
+        for _ in 0..<StreamClientHandler.maximumConnections {
+            slow.append(try await connect(from: "127.0.0.2", ByteBuffer(bytes: largest.readableBytesView.dropLast())))
+        }
+        try await eventually("the client has its share") {
+            slow.count(where: \.isActive) <= StreamClientHandler.maximumConnectionsOfOne ? true : nil
+        }
+        let whole = try await connect(from: "127.0.0.3", largest)
+        for transport in ["+tcp", "+notcp"] {
+            #expect(try await dig(port, transport, "+short", "demo.web.0.stellar") == "172.16.0.2\n")
+        }
+        // Each query is for 4 KB. The queries would keep the connection for ever, and its responses in memory.
+        let query = StreamFraming.framed(try queryBytes("big.stellar", .txt))
+        let deaf = try await connect(from: "127.0.0.4", query, reads: false)
+        try await eventually("the client that takes no response is cut off") {
+            for _ in 0..<100 { deaf.write(query, promise: nil) }
+            return (try? await deaf.writeAndFlush(query)) == nil ? true : nil
+        }
+        try await eventually("the slow ones are closed") { (slow + [whole]).contains(where: \.isActive) ? nil : true }
+        await server.stop()
+    }
+
     @Test func streamsCarryManyQueries() async throws {
         let (server, port) = try await server(records)
         for _ in 0..<3 {
