@@ -86,6 +86,35 @@ def lists(directory, sctl):
         measure("one dead")
         subprocess.run([last + "/start"], check=True)
         wait("it is back", lambda: alive() == len(all_nodes))
+        times = []
+        for victim in all_nodes[1:][-5:]:
+            # Until the others have connected to their companions again.
+            time.sleep(5)
+            times.append(noticed(victim, all_nodes))
+            subprocess.run([victim + "/start"], check=True)
+            wait("it is back", lambda: alive() == len(all_nodes))
+        show("%d nodes: a killed daemon is dead at all others" % len(all_nodes), "%.2f s" % statistics.median(times),
+             "limit 1.5 (longest %.2f)" % max(times))
+
+
+def noticed(victim, all_nodes):
+    """Kills a daemon. Returns the seconds until the logs of all others say so."""
+    logs = {open(node + "/stellar.log"): "" for node in all_nodes if node != victim}
+    for log in logs:
+        log.seek(0, os.SEEK_END)
+
+    def all_know():
+        for log in list(logs):
+            logs[log] += log.read()
+            if "node is dead" in logs[log]:
+                del logs[log]
+                log.close()
+        return not logs
+
+    begin = time.monotonic()
+    os.kill(pid(victim), 9)
+    wait("all know of the death", all_know)
+    return time.monotonic() - begin
 
 
 # writes

@@ -1,5 +1,5 @@
 """Measures clusters of real processes, ours and Serf's in turn: how long until every node knows every node, the cost of an
-idle node, false positives (nodes wrongly reported dead), and how fast a killed node is detected. gossip.sh runs it in a
+idle node, false positives (nodes wrongly reported dead), and how fast a killed node or a lost machine is detected. gossip.sh runs it in a
 network namespace of its own.
 
     gossip_bench.py GOSSIP_NODE NODES[,NODES...] ROUNDS IDLE_SECONDS BUSY_SECONDS
@@ -129,9 +129,13 @@ class Cluster:
                 values += [int(line.split()[1]) / 1024 for line in status if line.startswith(field)]
         return statistics.median(values)
 
-    def kill(self, victim, killed):
-        """Seconds until the first and until the last node detects it, and the number of false positives meanwhile."""
+    def kill(self, victim, killed, is_silent):
+        """Seconds until the first and until the last node detects it, and the number of false positives meanwhile.
+
+        is_silent: as a machine without power, which refuses nothing."""
         self.failed = []
+        if is_silent:
+            firewall("add rule inet bench input meta l4proto { tcp, udp } th dport %d drop" % (10000 + victim))
         began = time.monotonic()
         self.processes[victim].kill()
         others = set(range(self.count)) - set(killed) - {victim}
@@ -148,6 +152,11 @@ class Cluster:
             process.stdin.close()
             process.stdout.close()
         self.selector.close()
+        firewall("flush chain inet bench input")
+
+
+def firewall(command):
+    subprocess.run(["nft", command], check=True)
 
 
 def sent_over_loopback():
@@ -191,12 +200,14 @@ def measure(kind, program, count, idle, busy):
             burner.wait()
         cluster.rest_for(5)
         result["wrongly reported dead, all cores busy"] = len(cluster.failed)
-        victims = [count - 1 - index for index in range(KILLS)]
-        kills = [cluster.kill(victim, victims[:index]) for index, victim in enumerate(victims)]
-        first, last, wrong = zip(*kills)
-        result["kill -9, first to detect, s"] = statistics.median(first)
-        result["kill -9, last to detect, s"] = statistics.median(last)
-        result["wrongly reported dead, after kill -9"] = sum(wrong)
+        # In turn, and at most half of the nodes.
+        victims = [count - 1 - index for index in range(min(2 * KILLS, count // 2))]
+        kills = [cluster.kill(victim, victims[:index], index % 2 == 1) for index, victim in enumerate(victims)]
+        for what, results in (("kill -9", kills[0::2]), ("lost machine", kills[1::2])):
+            first, last, wrong = zip(*results)
+            result[what + ", first to detect, s"] = statistics.median(first)
+            result[what + ", last to detect, s"] = statistics.median(last)
+            result["wrongly reported dead, " + what] = sum(wrong)
         return result
     finally:
         cluster.end()
@@ -206,6 +217,7 @@ def main():
     # SIGTERM, too, ends the processes.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     program, sizes, rounds, idle, busy = sys.argv[1], sys.argv[2], *map(int, sys.argv[3:6])
+    firewall("add table inet bench; add chain inet bench input { type filter hook input priority 0; }")
     for count in map(int, sizes.split(",")):
         joins = [(join("ours", program, count), join("serf", program, count)) for _ in range(JOINS)]
         for index, what in enumerate(("99 % know each other, s", "all know all, s")):

@@ -5,7 +5,8 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 lab_setup 3
-gate_ms=1000 lost_ms=10000
+# The gate is the default of min_healthy_time.
+gate_ms=5000 lost_ms=10000
 
 # deploy APP REPLICAS VERSION [FIELDS]: prints its milliseconds.
 deploy() {

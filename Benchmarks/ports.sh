@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # ports.sh [ROUNDS [SECONDS]]: measures TCP throughput to a container through a published port, beside a rule of `iptables` that
-# leads another port there, in turn (3 rounds of 5 seconds). The client is another host.
+# leads another port there, in turn (3 rounds of 5 seconds). The client is another host. Then the time until the
+# port is back after a flush of the firewall.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -42,3 +43,15 @@ by_hand=$(median "${floor[@]}")
 line() { printf '%-32s %8.0f Mbit/s   by hand %8.0f Mbit/s   ratio %s\n' "$1" "$2" "$by_hand" "$(ratio "$2" "$by_hand")"; }
 line "published port: host" "$(median "${host[@]}")"
 line "published port: mesh" "$(median "${mesh[@]}")"
+
+has_rule() { inside iptables-save -t nat | grep -q -- '--dport 5201 '; }
+times=()
+for ((round = 0; round < 5; round++)); do
+    has_rule || fail "the port has no rule"
+    start=$(now_ms)
+    inside iptables -t nat -F
+    wait_for 60 stellar has_rule
+    times+=($(($(now_ms) - start)))
+    sleep 2
+done
+printf '%-32s %8s ms       limit 2000\n' "rules back after a flush" "$(median "${times[@]}")"
