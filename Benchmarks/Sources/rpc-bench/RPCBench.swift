@@ -17,7 +17,7 @@ import StellarRPC
         case ("stream", 3): try await stream(port: numbers[0], count: numbers[1], bytes: numbers[2])
         default:
             print("rpc-bench serve | unary PORT CALLS CONCURRENCY | stream PORT COUNT BYTES")
-            exit(2)
+            exit(arguments.contains("--help") ? 0 : 2)
         }
     }
 

@@ -54,8 +54,9 @@ struct StoreFaultTests {
             for number in 0..<5 { try await nodes[0].write("key", "\(number)") }
             try await Task.sleep(for: .seconds(6))
             try await nodes[1].write("key", "later")
+            try await nodes[0].write("apart", "acknowledged")
             try await cluster.heal()
-            try await cluster.agree(on: ["key": ["later"]])
+            try await cluster.agree(on: ["key": ["later"], "apart": ["acknowledged"]])
             for node in nodes { #expect(try await node.sctl("cluster", "quarantine", "list", "-o", "name").isEmpty) }
         }
     }

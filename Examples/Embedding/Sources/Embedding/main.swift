@@ -23,7 +23,12 @@ func contents(of path: String) -> [UInt8] {
     }
 }
 
-guard CommandLine.arguments.count == 2 else { fail("usage: Embedding FILE") }
+let usage = "usage: Embedding FILE"
+if CommandLine.arguments.contains("--help") {
+    print(usage)
+    exit(0)
+}
+guard CommandLine.arguments.count == 2 else { fail(usage) }
 let path = CommandLine.arguments[1]
 
 // snippet: nodes
