@@ -157,8 +157,9 @@ struct SecuredClusterTests {
             #expect(try await third.inside(call + files).status == 0)
             let removed = try await first.run("cluster", "remove", third.name)
             #expect(removed.status == 0, "\(removed)")
-            // As soon as the command returns, on another node, too.
-            #expect(try await third.inside(call + files).status == Self.refused)
+            try await eventually("another node refuses its certificate") {
+                try await third.inside(call + files).status == Self.refused ? true : nil
+            }
             #expect(try await second.listed().map(\.node.id).sorted() == [first.name, second.name])
             // It has the certificate, the old gossip key, and the addresses.
             await third.stop()

@@ -47,7 +47,9 @@ import Testing
         var grants = LeaseGrants(since: Self.at(0))
         #expect(claim(&grants, "a", at: 1000, term: .seconds(600)) == nil)
         let late = LeaseClaim(slot: Self.slot, term: Self.term)
-        #expect(grants.claim([late], by: "a", sent: Self.at(999), now: Self.at(1001)).isEmpty)
+        for sent: Int64 in [998, 999] {
+            #expect(grants.claim([late], by: "a", sent: Self.at(sent), now: Self.at(1001)).isEmpty)
+        }
         #expect(claim(&grants, "b", at: 1100) == "a")
         // A later one does.
         #expect(claim(&grants, "a", at: 1101) == nil)

@@ -62,7 +62,7 @@ struct CaddyConfiguration: Sendable, Hashable {
     /// Names that no public authority issues certificates for. Caddy compares label by label, so each depth is listed.
     private static let internalDomains =
         ["*"]
-        + PrivateDomain.all.flatMap { domain in (1...privateDepth).map { String(repeating: "*.", count: $0) + domain } }
+        + PrivateDomain.all.flatMap { domain in (0...privateDepth).map { String(repeating: "*.", count: $0) + domain } }
 
     var text: String { root.text(indented: false) }
 

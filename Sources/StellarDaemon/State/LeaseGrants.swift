@@ -45,9 +45,9 @@ struct LeaseGrants: Sendable, Hashable {
             } else if grant == nil, isForgetful(claim, now) || grants.count >= Self.maximum {
                 refused[claim.slot] = ""
             } else {
-                var until = now + min(claim.term, Self.longestTerm)
+                let until = now + min(claim.term, Self.longestTerm)
                 // A late request must not shorten what a later one got.
-                if let grant, sent < grant.sent { until = max(until, grant.until) }
+                if let grant, sent < grant.sent, until <= grant.until { continue }
                 grants[claim.slot] = Grant(holder: node, until: until, sent: sent)
             }
         }

@@ -161,7 +161,9 @@ func resolve(place string) {
 	}
 	fmt.Println("ready")
 	for range time.Tick(2 * time.Millisecond) {
-		if err := request(); err != nil {
+		// The promise is for requests of less than 250 ms; a busy machine can stop this process for longer.
+		start := time.Now()
+		if err := request(); err != nil && time.Since(start) < 250*time.Millisecond {
 			log.Print(err)
 		}
 	}

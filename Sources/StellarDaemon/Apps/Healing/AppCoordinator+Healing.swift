@@ -92,8 +92,9 @@ private struct Caretaker {
         let concerned = apps.book.current.apps.filter { isConcerned($0.value, places) }
         due = due.filter { concerned[$0.key] != nil }
         nextCheck = nextCheck.filter { concerned[$0.key] != nil }
+        deadlines = deadlines.filter { concerned[$0.key.id.app]?.assignment[$0.key.id] == $0.key.node }
         guard !concerned.isEmpty else {
-            (runs, deadlines) = ([:], [:])
+            runs = [:]
             return
         }
         guard store.hasSynced, await !apps.isCutOff() else { return }

@@ -25,8 +25,8 @@ struct RolloutDriver {
     private var failures: [SlotFailure] = []
     /// What the progress says of replicas that do not work yet.
     private var pending: [ContainerID: String] = [:]
-    /// Replicas that failed because of their nodes. They change when these are repaired.
-    private var deferred: Set<ContainerID> = []
+    /// Replicas that failed because of their nodes, with these nodes. They change when the nodes are repaired.
+    private var deferred: [ContainerID: String] = [:]
 
     init(
         _ name: String,
@@ -43,7 +43,7 @@ struct RolloutDriver {
     mutating func run() async throws {
         while let (desired, version) = try await next() {
             let available = Set(await apps.nodes().filter(\.isAvailable).map(\.id))
-            let replicas = replicas.filter { available.contains($0.node) && !deferred.contains($0.id) }.map { replica in
+            let replicas = replicas.filter { available.contains($0.node) && deferred[$0.id] != $0.node }.map { replica in
                 var replica = replica
                 replica.fact = apps.reconciler.store.fact(of: replica.id, on: replica.node)
                 return replica
@@ -176,7 +176,7 @@ struct RolloutDriver {
         guard let node = replicas.first(where: { $0.id == id })?.node, let trouble = troubles[node],
             replicas.contains(where: { $0.id.service == id.service && troubles[$0.node] == nil })
         else { return false }
-        deferred.insert(id)
+        deferred[id] = node
         pending[id] = nil
         progress(SlotProgress(id: id, node: node, state: .waiting, message: "it waits for \(node): \(trouble)"))
         return true

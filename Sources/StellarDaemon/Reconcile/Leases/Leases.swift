@@ -104,8 +104,12 @@ actor Leases {
     /// after a restart.
     private func hold(_ slot: ContainerID, until: MonotonicTime, term: Duration) {
         let now = clock.monotonic
-        let rest = min(until - now, term)
-        if rest < until - now { _ = book.claim([LeaseClaim(slot: slot, term: rest, isHeld: true)], by: own, sent: now) }
+        var rest = until - now
+        if rest > term {
+            // The next request is due at once.
+            rest = term * 4 / 5
+            _ = book.claim([LeaseClaim(slot: slot, term: rest, isHeld: true)], by: own, sent: now)
+        }
         leases[slot] = Lease(term: term, confirmed: now + (rest - term))
     }
 
