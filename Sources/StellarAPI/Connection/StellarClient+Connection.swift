@@ -68,7 +68,7 @@ extension StellarClient {
 
     private func isReachable(at endpoint: StellarEndpoint) async throws -> Bool {
         do {
-            _ = try await version()
+            try await rpc.connect(options: options)
         } catch let error as RPCError where error.message.hasPrefix("cannot connect to \(endpoint)") {
             return false
         }

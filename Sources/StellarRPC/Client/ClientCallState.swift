@@ -11,6 +11,8 @@ struct ClientCallState {
     var machine: ClientStreamMachine
     let expectsSingleResponse: Bool
     let waitsForReady: Bool
+    /// It only waits for a connection, and sends nothing.
+    var isConnectOnly = false
     /// nil while the call waits for a connection.
     var place: Place?
     var attempts = 0

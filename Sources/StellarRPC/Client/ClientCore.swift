@@ -4,6 +4,7 @@ import NIOPosix
 
 /// A command of a caller to a client's event loop.
 enum ClientCommand: Sendable {
+    case connect(RPCClientCall)
     case start(RPCClientCall)
     case startUnary(RPCClientCall, ByteBuffer)
     case message(ClientMachine.CallID, ByteBuffer)
@@ -51,6 +52,9 @@ final class ClientCore: LoopMailboxReceiver {
 
     private func feed(_ command: ClientCommand) {
         switch command {
+        case .connect(let call):
+            keep(call)
+            machine.connect(call.id, waitsForReady: call.options.waitForReady, now: .now())
         case .start(let call): start(call, nil)
         case .startUnary(let call, let request): start(call, request)
         case .message(let id, let message): machine.send(id, message)
@@ -63,7 +67,8 @@ final class ClientCore: LoopMailboxReceiver {
         }
     }
 
-    private func start(_ call: RPCClientCall, _ request: ByteBuffer?) {
+    /// Keeps a call until its end, and watches its deadline.
+    private func keep(_ call: RPCClientCall) {
         let id = call.id
         var timer: Scheduled<Void>?
         if let deadline = call.deadline {
@@ -71,8 +76,12 @@ final class ClientCore: LoopMailboxReceiver {
             timer = eventLoop.scheduleTask(deadline: deadline) { bound.value.feed { $0.deadlinePassed(id) } }
         }
         calls[id] = (call, timer)
+    }
+
+    private func start(_ call: RPCClientCall, _ request: ByteBuffer?) {
+        keep(call)
         machine.start(
-            id,
+            call.id,
             request: request,
             expectsSingleResponse: call.expectsSingleResponse,
             waitsForReady: call.options.waitForReady,

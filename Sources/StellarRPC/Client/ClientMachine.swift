@@ -85,6 +85,17 @@ package struct ClientMachine {
             call.retain(request, limit: configuration.replayBufferLimit)
             call.isSendingFinished = true
         }
+        enqueue(id, call, now: now)
+    }
+
+    /// Starts a call that ends well as soon as a connection could take it.
+    package mutating func connect(_ id: CallID, waitsForReady: Bool, now: NIODeadline) {
+        var call = ClientCallState(maxMessageSize: 0, expectsSingleResponse: false, waitsForReady: waitsForReady)
+        call.isConnectOnly = true
+        enqueue(id, call, now: now)
+    }
+
+    private mutating func enqueue(_ id: CallID, _ call: ClientCallState, now: NIODeadline) {
         // The replaced call would never end.
         assert(calls[id] == nil, "the number of a call is unique")
         calls[id] = call
@@ -207,7 +218,7 @@ package struct ClientMachine {
     /// Opens queued calls, up to the peer's limit of streams.
     mutating func startQueued(now: NIODeadline) {
         while let current, connections[current]?.hasRoom == true, let id = queue.popFirst() {
-            open(id, on: current)
+            if calls[id]?.isConnectOnly == true { end(id, nil, [:], nil) } else { open(id, on: current) }
         }
         if let current, connections[current]?.isUsedUp == true { retire(current, now: now) }
     }

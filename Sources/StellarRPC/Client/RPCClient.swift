@@ -80,6 +80,19 @@ public final class RPCClient: Sendable {
         }
     }
 
+    /// Returns when there is a connection, without a call of the peer.
+    ///
+    /// - Throws: `RPCError`, as a call with these options would before it is sent.
+    package func connect(options: RPCCallOptions = .init()) async throws {
+        let call = try makeCall(RPCMethod("", ""), options, expectsSingleResponse: false)
+        mailbox.send(.connect(call))
+        _ = try await withTaskCancellationHandler {
+            try await call.inbox.next()
+        } onCancel: {
+            call.cancel()
+        }
+    }
+
     /// Closes the connection after its open calls. New calls fail with `unavailable`.
     public func close() async {
         let closed = Eventually<Void>()

@@ -58,6 +58,16 @@ import Testing
         )
     }
 
+    @Test func aConnectEndsWithoutAStream() {
+        var machine = Self.machine()
+        machine.connect(1, waitsForReady: false, now: Self.start)
+        #expect(machine.effects().first == .connect(1))
+        machine.receive(.settings(maxConcurrentStreams: 100), from: 1, now: Self.start)
+        #expect(machine.effects() == [.end(1, nil, trailers: [:])])
+        machine.begin(2)
+        #expect(machine.effects().first == .open(2, on: 1, stream: 1))
+    }
+
     @Test func aCallWaitsForAFreeStream() {
         var machine = Self.machine(open: 1...2, maxConcurrentStreams: 1)
         machine.cancel(1)

@@ -43,7 +43,8 @@ struct RolloutDriver {
     mutating func run() async throws {
         while let (desired, version) = try await next() {
             let available = Set(await apps.nodes().filter(\.isAvailable).map(\.id))
-            let replicas = replicas.filter { available.contains($0.node) && deferred[$0.id] != $0.node }.map { replica in
+            let replicas = replicas.filter { available.contains($0.node) && deferred[$0.id] != $0.node }.map {
+                replica in
                 var replica = replica
                 replica.fact = apps.reconciler.store.fact(of: replica.id, on: replica.node)
                 return replica
