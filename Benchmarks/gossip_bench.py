@@ -13,6 +13,7 @@ if "--help" in sys.argv:
 
 
 import os
+import random
 import re
 import selectors
 import signal
@@ -200,9 +201,17 @@ def measure(kind, program, count, idle, busy):
             burner.wait()
         cluster.rest_for(5)
         result["wrongly reported dead, all cores busy"] = len(cluster.failed)
-        # In turn, and at most half of the nodes.
-        victims = [count - 1 - index for index in range(min(2 * KILLS, count // 2))]
-        kills = [cluster.kill(victim, victims[:index], index % 2 == 1) for index, victim in enumerate(victims)]
+        kills, victims = [], []
+        for index in range(2 * KILLS):
+            # With many dead nodes it would be a smaller cluster.
+            if len(victims) >= count // 5:
+                cluster.end()
+                cluster, victims = Cluster(kind, program, count), []
+                cluster.wait_for_all()
+                cluster.rest_for(4 + 3 * random.random())
+            victim = count - 1 - len(victims)
+            kills.append(cluster.kill(victim, victims, is_silent=index % 2 == 1))
+            victims.append(victim)
         for what, results in (("kill -9", kills[0::2]), ("lost machine", kills[1::2])):
             first, last, wrong = zip(*results)
             result[what + ", first to detect, s"] = statistics.median(first)
