@@ -3,7 +3,8 @@
 # seconds): queries for one name and for 1000 names, and for a name of another server that is in the cache; p99 at a
 # fixed rate; a change among 10,000 names.
 #
-# dnsperf asks over UDP from one thread. unbound has one thread, as dnsmasq has.
+# dnsperf asks over UDP from one thread. unbound has one thread, as dnsmasq has. A server that only echoes shows where dnsperf
+# itself is the limit.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -37,8 +38,10 @@ background dnsmasq dnsmasq --no-daemon --no-resolv --no-hosts --port=5302 --list
     printf 'forward-zone:\n  name: "."\n  forward-addr: 127.0.0.1@5300\nremote-control:\n  control-enable: no\n'
 } > "$work/unbound.conf"
 background unbound unbound -c "$work/unbound.conf"
-declare -A server=([ours]="-s $ours" [unbound]="-s $ours -p 5301" [dnsmasq]="-s $ours -p 5302")
-for port in 5301 5302; do wait_for 10 unbound inside dig "@$ours" -p $port n1.bench.test; done
+clang -O2 "$root/Benchmarks/names_floor.c" -o "$work/names_floor"
+background echo "$work/names_floor" "$ours" 5303
+declare -A server=([ours]="-s $ours" [unbound]="-s $ours -p 5301" [dnsmasq]="-s $ours -p 5302" [echo]="-s $ours -p 5303")
+for port in 5301 5302 5303; do wait_for 10 unbound inside dig "@$ours" -p $port n1.bench.test; done
 
 # rate WHO FILE: queries per second; a wrong or lost answer ends the benchmark.
 rate() {
@@ -51,11 +54,11 @@ rate() {
 for file in one many cached; do
     declare -A rates=()
     for ((round = 0; round < rounds; round++)); do
-        for who in ours unbound dnsmasq; do rates[$who]+=" $(rate "$who" "$file")"; done
+        for who in ours unbound dnsmasq echo; do rates[$who]+=" $(rate "$who" "$file")"; done
     done
     # shellcheck disable=SC2086
     our=$(median ${rates[ours]})
-    for who in unbound dnsmasq; do
+    for who in unbound dnsmasq echo; do
         # shellcheck disable=SC2086
         their=$(median ${rates[$who]})
         printf '%-32s %8.0f /s   %-8s %8.0f /s   ratio %s\n' "names: $file" "$our" "$who" "$their" \

@@ -88,7 +88,7 @@ extension MembershipMachine {
         if now >= current.end {
             inquiry = nil
             guard current.evidence.isConfirmed, current.evidence.connection != .accepted else { return }
-            receive(Dead(node: target.name, incarnation: target.incarnation, from: name), now: now)
+            declareDead(target, now: now)
         } else if let middle = current.middle, now >= middle {
             inquiry?.middle = nil
             ping(target, current)
@@ -111,7 +111,22 @@ extension MembershipMachine {
         else { return }
         probe = nil
         counters.failedProbes += 1
-        receive(Dead(node: target.name, incarnation: target.incarnation, from: name), now: now)
+        declareDead(target, now: now)
+    }
+
+    /// Larger clusters rely on gossip alone, which repeats a message more often there.
+    static let maximumDirectReports = 512
+
+    /// Reports the death to each node, too. Gossip now and then misses one, and without a suspicion of its own that node would lead
+    /// requests to the dead one until it has probed it itself.
+    private mutating func declareDead(_ target: Member, now: GossipTime) {
+        let dead = Dead(node: target.name, incarnation: target.incarnation, from: name)
+        receive(dead, now: now)
+        guard presentCount <= Self.maximumDirectReports else { return }
+        let message = dead.encoded()
+        for member in order.map({ self[$0] }) where member.isPresent && member.name != name {
+            effects.append(.send([message], to: member.endpoint, hasChecksum: member.understandsChecksum))
+        }
     }
 
     /// Something outside of gossip, such as a connection that broke, says that a node may be gone: it is probed next.

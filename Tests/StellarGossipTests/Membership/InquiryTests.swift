@@ -56,6 +56,18 @@ struct InquiryTests {
         #expect(bench.machine.probe == nil && bench.now < probe.end)
     }
 
+    @Test func eachOtherNodeGetsTheDeathAtOnce() throws {
+        var (bench, probe) = try Self.probing()
+        _ = Self.nacks(3, probe.sequence, &bench)
+        let target = try #require(bench.machine.member(named: probe.name))
+        bench.machine.streamConnected(sequence: probe.sequence, false, now: bench.now)
+        let dead = Dead(node: target.name, incarnation: target.incarnation, from: bench.machine.name).encoded()
+        let receivers = bench.machine.takeEffects().compactMap { effect -> GossipEndpoint? in
+            if case .send([dead], let endpoint, _) = effect { endpoint } else { nil }
+        }
+        #expect(Set(receivers).count == 7 && !receivers.contains(target.endpoint))
+    }
+
     @Test func refusalAfterTheNacksCountsTheSame() throws {
         var (bench, probe) = try Self.probing()
         _ = Self.nacks(3, probe.sequence, &bench)
