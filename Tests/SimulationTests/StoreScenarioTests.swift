@@ -34,8 +34,23 @@ struct StoreScenarioTests {
 
     /// A node is cut off before its first write, and stays away until deletes are purged.
     @Test func writesOfAnUnknownNodeAreQuarantinedAndNotLost() {
-        let ledger = StoreScenario(seed: 178_298_541).run().ledger
-        #expect(ledger.violations.isEmpty && ledger.quarantined > 0)
+        let clients = SimulatedClients(
+            configuration: StoreScenario.configuration,
+            keys: 20,
+            interval: .milliseconds(60)
+        )
+        // The seed chooses which of the nodes stays away.
+        let ledgers = (1...6 as ClosedRange<UInt64>).map { seed in
+            var (simulation, random) = (GossipSimulation(seed: seed), SplitMix64(seed: seed))
+            simulation.useStores(StoreSimulation(StoreScenario.configuration))
+            simulation.network.groups[2] = 3
+            simulation.start()
+            for _ in 1...2 { simulation.start(joining: 0) }
+            StoreEpisode.downtime(1, hours: 7).run(&simulation, clients, using: &random)
+            simulation.convergeStores()
+            return simulation.stores?.ledger ?? StoreLedger()
+        }
+        #expect(ledgers.allSatisfy { $0.violations.isEmpty } && ledgers.contains { $0.quarantined > 0 })
     }
 
     /// Checks that the runs contain acknowledged, purged and quarantined writes.
