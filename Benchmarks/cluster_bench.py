@@ -86,9 +86,6 @@ def lists(directory, sctl):
         measure("one dead")
         subprocess.run([last + "/start"], check=True)
         wait("it is back", lambda: alive() == len(all_nodes))
-        # A daemon logs 60 lines about members in a minute, and the joins may have used them.
-        if len(all_nodes) > 40:
-            time.sleep(60)
         times = []
         for victim in all_nodes[1:][-5:]:
             # Until the others have connected to their companions again.

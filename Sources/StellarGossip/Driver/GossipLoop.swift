@@ -44,7 +44,8 @@ final class GossipLoop {
     /// Where the sockets are, or last were, bound.
     private(set) var bound: GossipEndpoint?
     private var dropLog = DropLog()
-    private var memberLog = LineLimit()
+    /// One for each level, so that many joins hide no death.
+    private var memberLogs: [Logger.Level: LineLimit] = [:]
     private var inboundStreams = 0
     private var keptBytes = 0
     private var timer: (at: GossipTime, scheduled: Scheduled<Void>)?
@@ -340,7 +341,7 @@ final class GossipLoop {
     }
 
     private func log(_ level: Logger.Level, _ line: Logger.Message, _ member: Member, _ now: GossipTime) {
-        guard let skipped = memberLog.take(now: now) else { return }
+        guard let skipped = memberLogs[level, default: LineLimit()].take(now: now) else { return }
         var metadata = place(member)
         if skipped > 0 { metadata["skipped"] = "\(skipped) lines about other nodes" }
         logger.log(level: level, line, metadata: metadata)
