@@ -38,6 +38,8 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
         var pid: UInt32?
         var isRunning = false
         var exitStatus: UInt32?
+        /// A later command has allowed it to run twice.
+        var gaveLeaseBack = false
     }
 
     var containers: [String: Container] = [:]

@@ -9,6 +9,7 @@ struct SimulatedLeases: LeasePort {
     let cluster: ClusterSimulation
 
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
+        cluster.note(claims, by: life.index)
         let own = cluster.node(life.index).id
         let others = cluster.views(of: life.index).filter(\.isReachable).map(\.id)
         return await withTaskGroup(of: (String, [ContainerID: String]?).self) { group in
@@ -31,14 +32,26 @@ extension ClusterSimulation {
         LeaseBook(grants[index] ?? LeaseGrants(since: clock.monotonic), clock: clock) { self.grants[index] = $0 }
     }
 
+    /// Notes which replicas go on without their lease, as a command has allowed them to run twice, and which have one again.
+    fileprivate func note(_ claims: [LeaseClaim], by index: Int) {
+        for claim in claims {
+            let id = claim.slot.description
+            if claim.isHeld {
+                hosts[index].containers[id]?.gaveLeaseBack = false
+            } else if claim.term <= .zero, !runsOnce(id, as: index) {
+                hosts[index].containers[id]?.gaveLeaseBack = true
+            }
+        }
+    }
+
     /// A replica that may run on one node at most has been started.
     func startedOnce(_ id: String, on index: Int) {
         guard runsOnce(id, as: index) else { return }
         for other in hosts.indices where other != index {
-            // One that was started before it had to run once goes on until its node knows of the change.
-            guard let container = hosts[other].containers[id], container.isRunning, container.service.runsOnce else {
-                continue
-            }
+            // One that ran without having to run once goes on until its node knows of the change, and has asked for a lease.
+            guard let container = hosts[other].containers[id], container.isRunning, container.service.runsOnce,
+                !container.gaveLeaseBack
+            else { continue }
             // Without a daemon, nothing ends a container. Guarantees.md says so.
             guard runsOnce(id, as: other), time - (outages[other] ?? .min / 2) > Self.outageLimit else { continue }
             ledger.add(.twice, at: time, "\(id) on nodes \(other) and \(index)")
