@@ -83,10 +83,24 @@ final class LiveAppBook: Sendable {
     /// Applies what a command wrote, with what its rollout has made of it.
     func apply(_ command: StoreEntry) {
         if command.value == nil, store.entry(StoreBucket.apps, command.key.key) != command { return forget(command) }
-        let record = store.record(command)
-        let outcome = book.withLock { $0.apply(record, arrival: clock.unixSeconds) }
+        let (lost, record) = (lostTurn(of: command), store.record(command))
+        let outcome = book.withLock { book in
+            if let lost, book.versions[record.app] == lost { book.remove(record.app) }
+            return book.apply(record, arrival: clock.unixSeconds)
+        }
         log(outcome, record)
         if outcome != .stale { readers.push(record.app) }
+    }
+
+    /// The version in the book, if it is a turn of this command that the store has dropped after months away. The other nodes do not
+    /// have that turn, so the command counts without it. A tombstone is different: a later command is on its way.
+    private func lostTurn(of command: StoreEntry) -> AppVersion? {
+        let name = command.key.key
+        guard let known = current.versions[name], known.turn != nil, known.command == AppVersion(command).command else {
+            return nil
+        }
+        let key = AppRecord.turnKey(name, of: known.command)
+        return store.entry(key.bucket, key.key) == nil ? known : nil
     }
 
     /// The store removed a record. What it has of the app now counts, also if that is older: a delete of months ago, which no other
