@@ -44,6 +44,8 @@ struct StoreFaultTests {
             // Its clock can be changed later.
             try await nodes[2].shiftClock(by: .zero)
             try await cluster.form()
+            // It claims one when it knows another clock. Until then it follows its own, as a node that is alone does.
+            try await eventually("it has a subnet") { nodes[2].logs("claimed a subnet") ? true : nil }
             try await nodes[2].shiftClock(by: .seconds(800 * 86_400))
             try await nodes[2].write("key", "from the future")
             try await cluster.agree(on: ["key": ["from the future"]])

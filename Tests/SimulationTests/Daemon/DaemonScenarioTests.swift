@@ -32,6 +32,11 @@ struct DaemonScenarioTests {
         try await hold(seed)
     }
 
+    /// A node returns after months, and its store drops a turn of a command that stays.
+    @Test func aDroppedTurnLeavesTheBook() async throws {
+        try await hold(348_343_275)
+    }
+
     @Test(arguments: UInt64(1)...4)
     func rolloutsAndHealingKeepTheirPromises(seed: UInt64) async throws {
         try await hold(seed, .rollouts)
