@@ -10,5 +10,7 @@ FileBytes.openStandardDescriptors()
 signal(SIGPIPE, SIG_IGN)
 MainThread.run {
     let status = await SctlMain.run(arguments: Array(CommandLine.arguments.dropFirst()), console: .standard)
-    exit(status.rawValue)
+    // `_exit` skips OpenSSL's slow exit handler.
+    fflush(nil)
+    _exit(status.rawValue)
 }

@@ -39,8 +39,10 @@ public struct AccessIdentity: Sendable, Hashable, CustomStringConvertible {
 
     /// - Returns: nil for any other URI.
     public init?(uri: String) {
-        guard uri.hasPrefix(Self.scheme) else { return nil }
-        let parts = uri.dropFirst(Self.scheme.count).split(separator: "/", omittingEmptySubsequences: false)
+        // In bytes: each call of the API reads one, and characters are slow.
+        guard uri.utf8.starts(with: Self.scheme.utf8) else { return nil }
+        let parts = uri.utf8.dropFirst(Self.scheme.utf8.count)
+            .split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false).map { Substring($0) }
         guard parts.count >= 3, !parts[0].isEmpty, let role = AccessRole(rawValue: String(parts[1])),
             let name = Self.decode(parts[2]), !name.isEmpty
         else { return nil }

@@ -72,10 +72,10 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
             SSL_CTX_set_alpn_protos(pointer, applicationProtocols, CUnsignedInt(applicationProtocols.count))
                 == 0
         else { throw RPCTLSError(.configuration, "OpenSSL cannot offer the protocol h2") }
+        SSL_CTX_set_verify(pointer, client.skipVerification ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nil)
+        if try TLSFiles.useLogin(of: client, in: pointer) { return }
         if let identity = client.identity { try TLSFiles.use(identity, in: pointer) }
-        guard !client.skipVerification else { return SSL_CTX_set_verify(pointer, SSL_VERIFY_NONE, nil) }
-        try TLSFiles.trust(client.trustRoots, in: pointer)
-        SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, nil)
+        if !client.skipVerification { try TLSFiles.trust(client.trustRoots, in: pointer) }
     }
 
     private static func setUp(_ pointer: OpaquePointer, as server: RPCTLSConfiguration.Server) throws(RPCTLSError) {

@@ -33,6 +33,18 @@ enum TLSFiles {
         try checkPrivate(key)
     }
 
+    /// Loads certificate, key and authorities, if they are one file that ``TLSLogin`` takes.
+    static func useLogin(of client: RPCTLSConfiguration.Client, in context: OpaquePointer) throws(RPCTLSError) -> Bool {
+        guard case .file(let path) = client.trustRoots,
+            client.identity == .init(certificateFile: path, privateKeyFile: path)
+        else { return false }
+        try checkReadable(path, "certificate")
+        guard TLSLogin.load(path, into: context) else { return false }
+        _ = COpenSSL_SSL_CTX_set_mode(context, CLong(SSL_MODE_NO_AUTO_CHAIN))
+        try checkPrivate(path)
+        return true
+    }
+
     /// Loads the authorities that certificates must lead to.
     static func trust(_ roots: RPCTLSConfiguration.TrustRoots, in context: OpaquePointer) throws(RPCTLSError) {
         OpenSSLFailure.clear()
