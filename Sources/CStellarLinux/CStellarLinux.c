@@ -360,3 +360,12 @@ int CStellar_keep_capabilities(uint64_t kept) {
     }
     return syscall(SYS_capset, &header, sets) < 0 ? -errno : 0;
 }
+
+int CStellar_copy_descriptor(pid_t process, int fd) {
+    int handle = (int)syscall(SYS_pidfd_open, process, 0);
+    if (handle < 0) return -errno;
+    int copy = (int)syscall(SYS_pidfd_getfd, handle, fd, 0);
+    int error = errno;
+    close(handle);
+    return copy < 0 ? -error : copy;
+}

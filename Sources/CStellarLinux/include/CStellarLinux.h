@@ -110,6 +110,9 @@ int CStellar_spawn_close_from(posix_spawn_file_actions_t *actions, int lowest);
 /// programs to gain any (PR_SET_NO_NEW_PRIVS). What it executes, and all threads of that, have no more.
 int CStellar_keep_capabilities(uint64_t kept);
 
+/// pidfd_getfd(2), of Linux 5.6: duplicates the descriptor `fd` of another process (CLOEXEC).
+int CStellar_copy_descriptor(pid_t process, int fd);
+
 // The numbers of system calls that /proc/PID/syscall shows, which differ between architectures.
 static const long CStellar_SYS_NANOSLEEP = SYS_nanosleep;
 static const long CStellar_SYS_CLOCK_NANOSLEEP = SYS_clock_nanosleep;

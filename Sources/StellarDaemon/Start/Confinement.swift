@@ -14,7 +14,7 @@ enum Confinement {
         .netAdmin, .netRaw, .sysAdmin,  // interfaces, iptables, network namespaces
         .setgid, .setuid,  // the maps of user namespaces
         .netBindService,  // names on port 53, the proxy on 80 and 443
-        .sysPtrace,  // the name of the program that has a port, in /proc
+        .sysPtrace,  // the name of the program that has a port, in /proc; the socket of wireguard-go
     ]
 
     /// By purpose, as `systemd-analyze syscall-filter` groups them.

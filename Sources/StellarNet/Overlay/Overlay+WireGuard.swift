@@ -38,7 +38,9 @@ extension Overlay {
     }
 
     /// Makes the device, and gives it its key, its port and its peers.
-    func ensure(_ tunnel: WireGuardTunnel, after earlier: OverlayPlan?) async throws {
+    ///
+    /// - Returns: whether any of these was different.
+    func ensure(_ tunnel: WireGuardTunnel, after earlier: OverlayPlan?) async throws -> Bool {
         if try await RouteSession.open({ try device(named: wireguardName, in: &$0) }) == nil { try await makeDevice() }
         let state = WireGuardState(dump: try await run("wg", ["show", wireguardName, "dump"]))
         let changes = state.changes(
@@ -48,8 +50,9 @@ extension Overlay {
             earlier: earlier?.tunnel,
             now: Int(HostClock.system.unixSeconds)
         )
-        guard !changes.isEmpty else { return }
+        guard !changes.isEmpty else { return false }
         _ = try await run("wg", ["set", wireguardName] + changes)
+        return true
     }
 
     private func makeDevice() async throws {
@@ -64,6 +67,21 @@ extension Overlay {
         }
         // It returns when the device is there.
         if !isInKernel { _ = try await run("wireguard-go", [name]) }
+    }
+
+    /// `wireguard-go` opens its socket some milliseconds after the device is up, and a new one for a new port.
+    private static let (socketAttempts, socketPause) = (50, Duration.milliseconds(20))
+
+    /// See ``WireGuardProcess/enlargeReceiveBuffer()``.
+    func enlargeReceiveBuffer() async throws {
+        let name = wireguardName
+        guard try await RouteSession.open({ try device(named: name, in: &$0) })?.kind == "tun",
+            let process = try await BlockingThreads.run({ WireGuardProcess(device: name) })
+        else { return }
+        for _ in 0..<Self.socketAttempts {
+            if try await BlockingThreads.run({ process.enlargeReceiveBuffer() }) { return }
+            try await Task.sleep(for: Self.socketPause)
+        }
     }
 
     private static let packages = ["wg": "wireguard-tools", "wireguard-go": "wireguard-go"]

@@ -51,14 +51,15 @@ package struct Overlay: Sendable, Hashable {
     /// - Parameter earlier: the plan that was applied before; nil at the first one.
     /// - Throws: ``NetworkError`` where the plan cannot be applied; a single route that fails is in the outcome.
     package func apply(_ plan: OverlayPlan, after earlier: OverlayPlan? = nil) async throws -> Outcome {
-        if case .wireguard(let tunnel) = plan.device {
-            try await RouteSession.open { session in
-                let state = OverlayState(routes: try session.routes())
-                for step in state.closingSteps(to: plan) { try perform(step, in: &session) }
-            }
-            try await ensure(tunnel, after: earlier)
+        guard let tunnel = plan.tunnel else { return try await RouteSession.open { try apply(plan, in: &$0) } }
+        try await RouteSession.open { session in
+            let state = OverlayState(routes: try session.routes())
+            for step in state.closingSteps(to: plan) { try perform(step, in: &session) }
         }
-        return try await RouteSession.open { session in try apply(plan, in: &session) }
+        let hasNewSettings = try await ensure(tunnel, after: earlier)
+        let outcome = try await RouteSession.open { try apply(plan, in: &$0) }
+        if earlier == nil || hasNewSettings || outcome.hasChanged { try await enlargeReceiveBuffer() }
+        return outcome
     }
 
     /// Removes the routes with this source, and the devices.

@@ -88,6 +88,15 @@ struct OverlayFaultTests {
             let ended = try await second.inside("sh", "-c", end, "wg-\(second.tunnelBridge)")
             #expect(ended.status == 0, "\(ended)")
             try await reachEachOther(cluster.nodes, "after a tunnel was lost")
+            for node in cluster.nodes {
+                let link = try await node.inside("ip", "-details", "link", "show", "wg-\(node.tunnelBridge)").output
+                guard !link.contains(" wireguard ") else { continue }
+                try await eventually("wireguard-go of \(node.name) has ten times the default receive buffer") {
+                    let socket = try await node.inside("ss", "-4Hulm", "sport", "=", ":51820").output
+                    let bytes = socket.split(separator: ",rb").last.flatMap { Int($0.prefix { $0.isNumber }) } ?? 0
+                    return bytes >= 2 << 20 ? true : nil
+                }
+            }
 
             let key = "\(second.dataDirectory)/wireguard.key"
             let before = try await ChildProcess.check("cat", [key])

@@ -119,4 +119,10 @@ struct WireGuardTests {
         )
         #expect(OverlayState(routes: closed).closingSteps(to: try #require(open)).count == 4)
     }
+
+    @Test func aSetuidProgramIsOfTheUserWhoStartedIt() {
+        let status = "Name:\twireguard-go\nPid:\t7\nUid:\t1000\t0\t0\t0\nGid:\t0\t0\t0\t0\n"
+        #expect(WireGuardProcess.realUser(status: status) == 1000)
+        #expect(WireGuardProcess.realUser(status: "") == nil)
+    }
 }
