@@ -143,11 +143,14 @@ struct ProxyProtocolTests {
         }
     }
 
+    /// The cluster is first of the version of `scripts/earlier-release.sh`, if that was built, or else started with `--insecure`.
     @Test func anOpenClusterTurnsSecureUnderLoadDespiteFailures() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let (image, program) = (try await cluster.push("webapp", WebApp.image()), try await WebApp.program())
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
-            try await cluster.form(["--insecure"])
+            let earlier = ProcessInfo.processInfo.environment["STELLAR_EARLIER_PROGRAMS"]
+            for node in cluster.nodes { node.usePrograms(in: earlier) }
+            try await cluster.form(earlier == nil ? ["--insecure"] : [])
             try await cluster.haveRoutes()
             try await create("web", image, [Self.endpoint("web.test")], replicas: 3, on: first)
             for node in cluster.nodes { try await serves("https://web.test/", on: node) }
@@ -158,31 +161,45 @@ struct ProxyProtocolTests {
                 return proxies + [try await first.ctr("tasks", "ls"), try await late.ctr("tasks", "ls")]
             }
             let before = try await tasks()
-            let command = [first.wrapper[1], program, "load", "web.test", "web.test", "50ms"]
-            let load = try BackgroundProcess("nsenter", command, log: "\(first.directory)/load")
-            defer { load.kill() }
-            var output: String { (try? String(contentsOfFile: load.log, encoding: .utf8)) ?? "" }
-            try await eventually("the clients run") { output.contains("ready") ? true : nil }
-            for node in cluster.nodes {
-                // Fails in the first step, at the nodes that still have the flag.
-                #expect(try await first.run("cluster", "secure").errors.contains("--insecure"))
-                await node.stop()
-                node.flags.removeAll { $0 == "--insecure" }
-                try await node.start()
-                try await cluster.seeEachOther()
+            /// Returns how many requests failed meanwhile, and how many websockets were closed.
+            func underLoad(_ name: String, _ body: () async throws -> Void) async throws -> [Substring] {
+                let command = [first.wrapper[1], program, "load", "web.test", "web.test", "50ms"]
+                let load = try BackgroundProcess("nsenter", command, log: "\(first.directory)/\(name)")
+                defer { load.kill() }
+                var output: String { (try? String(contentsOfFile: load.log, encoding: .utf8)) ?? "" }
+                try await eventually("the clients run") { output.contains("ready") ? true : nil }
+                try await body()
+                _ = await load.stop()
+                return Array(output.split(separator: "\n").last?.split(separator: " ").dropFirst().prefix(2) ?? [])
             }
-            // One node cannot do the second step, and nobody repeats the command.
-            let obstacle = "\(late.dataDirectory)/gossip-keys.json"
-            try FileManager.default.createDirectory(atPath: obstacle, withIntermediateDirectories: false)
-            #expect(try await first.run("cluster", "secure").errors.contains("this one follows"))
-            try FileManager.default.removeItem(atPath: obstacle)
-            try await eventually("all nodes are secured") {
-                try await late.run("cluster", "keys", "list").output.contains("3 of 3") ? true : nil
+            let upgrade = try await underLoad("upgrade") {
+                for node in cluster.nodes {
+                    // Fails in the first step, at the nodes that still have the flag or the version.
+                    let errors = try await first.run("cluster", "secure").errors
+                    #expect(errors.contains(earlier == nil ? "--insecure" : "upgrade"), "\(errors)")
+                    await node.stop()
+                    node.usePrograms(in: nil)
+                    node.flags.removeAll { $0 == "--insecure" }
+                    try await node.start()
+                    try await cluster.seeEachOther()
+                }
             }
-            // Each proxy made an authority for private names. Now they learn of the oldest, in one of their passes.
-            try await Task.sleep(for: .seconds(6))
-            _ = await load.stop()
-            #expect(output.split(separator: "\n").last?.contains(" 0 0 ") == true, "\(output)")
+            // Another version gives Caddy another configuration, and that closes websockets.
+            #expect(earlier == nil ? upgrade == ["0", "0"] : upgrade.first == "0", "\(upgrade)")
+            #expect(try await first.run("cluster", "health").errors.contains("cluster secure"))
+            let securing = try await underLoad("securing") {
+                // One node cannot do the second step, and nobody repeats the command.
+                let obstacle = "\(late.dataDirectory)/gossip-keys.json"
+                try FileManager.default.createDirectory(atPath: obstacle, withIntermediateDirectories: false)
+                #expect(try await first.run("cluster", "secure").errors.contains("this one follows"))
+                try FileManager.default.removeItem(atPath: obstacle)
+                try await eventually("all nodes are secured") {
+                    try await late.run("cluster", "keys", "list").output.contains("3 of 3") ? true : nil
+                }
+                // Each proxy made an authority for private names. Now they learn of the oldest, in one of their passes.
+                try await Task.sleep(for: .seconds(6))
+            }
+            #expect(securing == ["0", "0"])
             #expect(try await tasks() == before)
             for node in cluster.nodes { try await node.sctl("proxy", "reload") }
             try await eventually("the proxies have one authority") {

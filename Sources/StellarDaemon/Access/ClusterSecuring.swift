@@ -115,10 +115,19 @@ struct ClusterSecuring: Sendable {
             by: cluster.own.id
         )
         let request = PeerNodeSecureRequest.with { ($0.address, $0.token) = (address, token.text) }
-        let shares = await cluster.everywhere(here: {}, there: { try await $0.secure(request) })
+        let shares = await cluster.everywhere(here: {}, there: { try await Self.prepare($0, request) })
         if let failure = shares.firstFailure() {
             try await tokens.records.setToken(token.token.id, nil)
-            throw AccessError(.unavailable, "\(failure); nothing has changed, so repeat it")
+            throw AccessError(.unavailable, "\(failure); nothing has changed, so repeat the command afterwards")
+        }
+    }
+
+    /// Another node's share of the first step.
+    private static func prepare(_ node: StellarClient.PeerNode, _ request: PeerNodeSecureRequest) async throws {
+        do {
+            try await node.secure(request)
+        } catch let error as RPCError where error.code == .unimplemented {
+            throw AccessError(.failedPrecondition, "its version does not support secured clusters; upgrade it")
         }
     }
 

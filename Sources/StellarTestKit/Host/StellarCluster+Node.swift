@@ -21,6 +21,7 @@ extension StellarCluster {
             var address: String
             var flags: [String] = []
             var sandbox: [String] = []
+            var programs: String?
             var hasOwnHosts = false
             var clock: ShiftedClock?
             var containerd: TestContainerd?
@@ -146,10 +147,16 @@ extension StellarCluster {
         /// Runs the daemon behind a command prefix, from the next ``start()`` on.
         package func useSandbox(_ prefix: [String]) { state.withLock { $0.sandbox = prefix } }
 
+        /// Runs the daemon of another version, from the next ``start()`` on.
+        ///
+        /// - Parameter folder: has its programs; nil for those of this version.
+        package func usePrograms(in folder: String?) { state.withLock { $0.programs = folder } }
+
         /// The command that ``launch()`` runs.
         package var command: [String] {
             let prefix = state.withLock { $0.sandbox + ($0.clock?.wrapper ?? []) }
-            return wrapper + hostsWrapper + prefix + [BuiltProduct.path("stellar")] + arguments + flags
+            let program = state.withLock { $0.programs }.map { "\($0)/stellar" } ?? BuiltProduct.path("stellar")
+            return wrapper + hostsWrapper + prefix + [program] + arguments + flags
         }
 
         /// Starts the daemon without waiting for it.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarRPC
 
 struct ClusterSecure: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -15,7 +16,11 @@ struct ClusterSecure: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        try await withClient(limit: .seconds(120)) { try await $0.access.secureCluster() }
+        do {
+            try await withClient(limit: .seconds(120)) { try await $0.access.secureCluster() }
+        } catch let error as RPCError where error.code == .unimplemented {
+            throw Failure("this daemon's version does not support secured clusters; upgrade all nodes first")
+        }
         report("", "secured", "all nodes start again, secured")
     }
 }
