@@ -33,7 +33,7 @@ socket() { "$bin/sctl" --addr "unix://$work/$1/0/state/stellar.sock" cluster nod
 address() { nsenter --net="/run/netns/b${1:0:1}$$n0" "$bin/sctl" --addr 10.77.0.1:9000 cluster nodes > /dev/null; }
 
 us() { local t=$EPOCHREALTIME; echo "${t/[.,]/}"; }
-# compare WHAT CALL: alternately, so that both see the same machine.
+# compare WHAT CALL [BETWEEN]: alternately, so that both, and BETWEEN, see the same machine. Sets $added.
 compare() {
     local what=$1 call=$2 kind start i
     local -A times=([secured]="" [open]="")
@@ -43,10 +43,12 @@ compare() {
             "$call" $kind
             times[$kind]+=" $(($(us) - start))"
         done
+        "${3:-true}"
     done
     local ours floor
     ours=$(median ${times[secured]})
     floor=$(median ${times[open]})
+    added=$((ours - floor))
     printf '%-44s %6s us   open %6s us   ratio %s\n' "$what" "$ours" "$floor" "$(ratio "$ours" "$floor")"
 }
 compare "cluster nodes, by the socket" socket
@@ -57,11 +59,14 @@ mkdir -p "$work/home/stellar/contexts"
 "$bin/sctl" --addr "unix://$work/secured/0/state/stellar.sock" -q cluster access grant bench --role view > "$work/home/stellar/contexts/secured"
 printf 'stellar context\naddress: 10.77.0.1:9000\n' > "$work/home/stellar/contexts/open"
 login() { XDG_CONFIG_HOME=$work/home STELLAR_CONTEXT=$1 nsenter --net="/run/netns/b${1:0:1}$$n1" "$bin/sctl" cluster nodes > /dev/null; }
-compare "cluster nodes, with a certificate" login
 clang -O2 "$root/Benchmarks/tls_floor.c" -o "$work/tls_floor" -lssl -lcrypto
-cat "$work/secured/0/data/pki/"{node.pem,node.key,authority.pem} > "$work/floor.pem"
-floors=$(for ((i = 0; i < calls; i++)); do "$work/tls_floor" "$work/floor.pem" || fail "tls_floor failed"; done)
-printf '%-44s %6s us\n' "the same handshake by OpenSSL alone" "$(median $floors)"
+# The authority's file has its key, too.
+pki=$work/secured/0/data/pki
+{ cat "$pki/node.pem"; sed '/END CERTIFICATE/q' "$pki/authority.pem"; cat "$pki/node.key"; } > "$work/floor.pem"
+handshake() { "$work/tls_floor" "$work/floor.pem" >> "$work/floors" || fail "tls_floor failed"; }
+compare "cluster nodes, with a certificate" login handshake
+floor=$(median $(cat "$work/floors"))
+printf '%-44s %6s us   OpenSSL alone %s us   ratio %s\n' "what the certificate adds" "$added" "$floor" "$(ratio "$added" "$floor")"
 
 # User and system time of all daemons of a cluster, in clock ticks.
 ticks() { for n in $(seq 0 $((nodes - 1))); do cat "/proc/$(cat "$work/$1/$n/pid")/stat"; done | awk '{s += $14 + $15} END {print s}'; }

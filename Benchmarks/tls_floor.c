@@ -1,6 +1,6 @@
 // The least that a client certificate costs a new process: OpenSSL's start, the files, and one handshake in memory.
 //
-//     tls_floor PEM     prints microseconds. PEM has a certificate, its authority and its key.
+//     tls_floor PEM     prints microseconds. PEM has a certificate, its authority and its key, in this order.
 
 #include <openssl/ssl.h>
 #include <stdlib.h>
@@ -12,14 +12,28 @@ static long now(void) {
     return time.tv_sec * 1000000 + time.tv_nsec / 1000;
 }
 
+// The next block of a PEM file, as DER.
+static long next(BIO *file, const unsigned char **bytes) {
+    char *label, *header;
+    long count;
+    if (!PEM_read_bio(file, &label, &header, (unsigned char **)bytes, &count)) exit(1);
+    return count;
+}
+
 int main(int count, char **words) {
     if (count != 2) return 64;
     long start = now();
     // One context for both sides: a server has its own before the client starts.
     SSL_CTX *context = SSL_CTX_new(TLS_method());
-    if (!SSL_CTX_use_certificate_file(context, words[1], SSL_FILETYPE_PEM)) return 1;
-    if (!SSL_CTX_use_PrivateKey_file(context, words[1], SSL_FILETYPE_PEM)) return 1;
-    if (!SSL_CTX_load_verify_file(context, words[1])) return 1;
+    // Each block is decoded once, and with its type: OpenSSL's functions for files take twice as long.
+    BIO *file = BIO_new_file(words[1], "r");
+    const unsigned char *bytes;
+    long length = next(file, &bytes);
+    if (!SSL_CTX_use_certificate_ASN1(context, (int)length, bytes)) return 1;
+    length = next(file, &bytes);
+    if (!X509_STORE_add_cert(SSL_CTX_get_cert_store(context), d2i_X509(NULL, &bytes, length))) return 1;
+    length = next(file, &bytes);
+    if (!SSL_CTX_use_PrivateKey_ASN1(EVP_PKEY_EC, context, bytes, length)) return 1;
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_mode(context, SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_set_num_tickets(context, 0);
