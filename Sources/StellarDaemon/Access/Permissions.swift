@@ -56,8 +56,7 @@ struct Permissions: Sendable {
     func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(AccessError) {
         func hosts(_ app: App) -> [String] { app.services.flatMap(\.endpoints).compactMap { $0.host?.lowercased() } }
         let served = Set(others.first { $0.app.name == app.name }?.forms.flatMap(hosts) ?? [])
-        let routes = ProxyRoutes(others.filter { !caller.covers($0.app.name) }).routes
-        let holders = Dictionary(routes.map { ($0.key.host, $0.value.app) }) { first, _ in first }
+        let holders = ProxyRoutes(others.filter { !caller.covers($0.app.name) }).holders
         for host in hosts(app) where !served.contains(host) {
             guard let holder = holders["*" + host.drop { $0 != "." }] else { continue }
             throw AccessError(

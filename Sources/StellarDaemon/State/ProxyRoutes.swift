@@ -41,6 +41,8 @@ struct ProxyRoutes: Sendable, Hashable {
     }
 
     private(set) var routes: [Place: Route] = [:]
+    /// The app of each host.
+    private(set) var holders: [String: String] = [:]
     private var sources: [Place: [Source]] = [:]
     /// By `app.service`.
     private var places: [String: Set<Place>] = [:]
@@ -52,7 +54,6 @@ struct ProxyRoutes: Sendable, Hashable {
 
     /// - Parameter replicas: those that take requests, by `app.service`.
     init(_ apps: some Collection<DesiredApp>, replicas: [String: [Replica]] = [:]) {
-        var holders: [String: String] = [:]
         for desired in apps.sorted(by: DesiredApp.isOlder) {
             let app = desired.app.name
             for service in desired.services {
@@ -130,8 +131,7 @@ struct ProxyRoutes: Sendable, Hashable {
     ///
     /// - Parameter apps: all that should run.
     static func holder(of app: App, among apps: some Collection<DesiredApp>) -> (host: String, app: String)? {
-        let others = ProxyRoutes(apps.filter { $0.app.name != app.name })
-        let holders = Dictionary(others.routes.map { ($0.key.host, $0.value.app) }) { first, _ in first }
+        let holders = ProxyRoutes(apps.filter { $0.app.name != app.name }).holders
         for endpoint in app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
             guard let host = endpoint.host?.lowercased(), let holder = holders[host] else { continue }
             return (host, holder)
