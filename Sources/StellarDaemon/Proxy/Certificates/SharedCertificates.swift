@@ -200,7 +200,7 @@ actor SharedCertificates {
     ///   - authority: the name of the public authority in the storage.
     func plan(_ hosts: Set<String>, authority: String) async {
         guard !(await keys().isEmpty) else { return }
-        let nodes = await ableNodes()
+        let nodes = hosts.isEmpty ? [] : await ableNodes()
         let now = WallClock.now()
         let needy = hosts.filter { now >= renewal(of: $0, authority) }
         let plan = orders.plan(needy, nodes: nodes, own: store.node, now: now)
@@ -213,8 +213,7 @@ actor SharedCertificates {
     }
 
     private func mayOrder() async -> Bool {
-        let others = await othersRun()
-        guard !due.isEmpty, !others else {
+        guard !due.isEmpty, await !othersRun() else {
             waitingSince = nil
             return true
         }
