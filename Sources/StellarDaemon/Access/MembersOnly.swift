@@ -12,6 +12,8 @@ struct MembersOnly: RPCAuthorizer {
     /// The cluster's id.
     var cluster: String
     var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool = { _, _ in false }
+    /// nil checks the certificate of each call.
+    var acceptedNodes: AcceptedNodes?
     /// Whether a container has the address that may do what root may.
     var isTrustedContainer: @Sendable (IPv4Address) -> Bool = { _ in false }
     /// Its users have the role `admin`; nil for none.
@@ -43,7 +45,7 @@ struct MembersOnly: RPCAuthorizer {
     /// What a caller may do; nil for a stranger.
     func role(of caller: Caller) -> AccessRole? {
         if case .unix = caller { return caller.identity?.role ?? (caller.user == 0 ? .node : .admin) }
-        if let identity = identity(of: caller) { return identity.role }
+        if let role = certifiedRole(of: caller) { return role }
         guard let ends = caller.ends else { return nil }
         if let host = HostPort(ends.client).flatMap({ IPv4Address($0.host) }), isTrustedContainer(host) { return .node }
         // Where the kernel cannot say whose the connection is, root still has the unix socket.
@@ -52,10 +54,14 @@ struct MembersOnly: RPCAuthorizer {
         return admins?.contains(user: user) ?? false ? .admin : nil
     }
 
-    private func identity(of caller: Caller) -> AccessIdentity? {
-        guard let certificate = caller.certificate, let owner = caller.identity, owner.cluster == cluster else {
-            return nil
+    private func certifiedRole(of caller: Caller) -> AccessRole? {
+        func check() -> AccessRole? {
+            guard let certificate = caller.certificate, let owner = caller.identity, owner.cluster == cluster else {
+                return nil
+            }
+            return isRevoked(owner, certificate) ? nil : owner.role
         }
-        return isRevoked(owner, certificate) ? nil : owner
+        guard let acceptedNodes, let fingerprint = caller.certificate?.fingerprint else { return check() }
+        return acceptedNodes.role(of: fingerprint, check: check)
     }
 }

@@ -36,8 +36,10 @@ extension RPCServerCall {
     /// Notes what the call is about, and checks that this is the caller's business.
     func accept(_ request: some Message) throws {
         if let request = request as? any SubjectRequest { subject = request.subject }
-        guard caller.identity?.apps.isEmpty == false else { return }
+        let needed = MethodAccess.needed(for: method)
+        // Most calls are of nodes, whose role has no limits.
+        guard needed != .role(.node), caller.identity?.apps.isEmpty == false else { return }
         if let request = request as? any AppRequest { return try caller.checkApps(request.names) }
-        if MethodAccess.needed(for: method) != .role(.view) { try caller.checkApps([]) }
+        if needed != .role(.view) { try caller.checkApps([]) }
     }
 }

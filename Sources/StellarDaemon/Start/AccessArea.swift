@@ -209,9 +209,10 @@ struct AccessControl: Sendable {
         subnet: @escaping @Sendable () -> IPv4Subnet?
     ) {
         let (configuration, logger) = (context.configuration, context.logger("api"))
-        let allowsContainers = configuration.containerAccess
         guard let access else {
-            authorizer = KeepContainersOut(events: events, logger: logger) { allowsContainers ? nil : subnet() }
+            authorizer = KeepContainersOut(events: events, logger: logger) {
+                configuration.containerAccess ? nil : subnet()
+            }
             permissions.allowedMounts = configuration.allowedMounts
             let restart = context.restart
             if configuration.tlsServerCertificate.isEmpty {
@@ -225,20 +226,33 @@ struct AccessControl: Sendable {
             }
             return
         }
-        let members = MembersOnly(
+        let members = MembersOnly(configuration, access, store: cluster.store, events: events, logger: logger)
+        authorizer = members
+        // Strangers do not come so far.
+        permissions = Permissions(roles: { members.role(of: $0) ?? .view }, allowedMounts: configuration.allowedMounts)
+        self.access = access
+    }
+}
+
+extension MembersOnly {
+    fileprivate init(
+        _ configuration: DaemonConfiguration,
+        _ access: AccessParts,
+        store: ReplicatedStore,
+        events: EventLog,
+        logger: Logger
+    ) {
+        self.init(
             cluster: access.identity.own.cluster,
             isRevoked: { access.credentials.refuses($0, $1) },
+            acceptedNodes: AcceptedNodes { store.revision },
             isTrustedContainer: { address in
                 // Only subnets of nodes: the rest of their network may be other hosts'.
-                allowsContainers && cluster.store.subnetClaims.contains { $0.subnet.contains(address) }
+                configuration.containerAccess && store.subnetClaims.contains { $0.subnet.contains(address) }
             },
             admins: HostGroup(configuration.adminGroup),
             events: events,
             logger: logger
         )
-        authorizer = members
-        // Strangers do not come so far.
-        permissions = Permissions(roles: { members.role(of: $0) ?? .view }, allowedMounts: configuration.allowedMounts)
-        self.access = access
     }
 }

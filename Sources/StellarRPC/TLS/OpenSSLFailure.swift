@@ -5,7 +5,8 @@ internal import COpenSSL
 struct OpenSSLFailure {
     private(set) var codes: [CUnsignedLong] = []
 
-    static func clear() { ERR_clear_error() }
+    /// Empties the queue. It checks first, which is faster: this runs for each TLS record.
+    static func clear() { if ERR_peek_last_error() != 0 { ERR_clear_error() } }
 
     /// Takes the queue. It holds at most 16 entries (ERR_NUM_ERRORS).
     static func take() -> OpenSSLFailure {

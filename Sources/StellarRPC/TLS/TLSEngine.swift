@@ -194,6 +194,8 @@ package struct TLSEngine: ~Copyable {
                 result = SSL_read(ssl, space.baseAddress, CInt(clamping: space.count))
                 return max(0, Int(result))
             }
+            // A further read would only allocate a buffer to find nothing.
+            if result > 0, COpenSSL_BIO_pending(input) == 0, SSL_has_pending(ssl) == 0 { break }
             if result > 0 { continue }
             if SSL_get_error(ssl, result) == SSL_ERROR_ZERO_RETURN {
                 state = .done

@@ -120,6 +120,9 @@ package final class ReplicatedStore: Sendable {
 
     // MARK: Reads
 
+    /// Grows with each change of any key: while it stays the same, so does the result of each read.
+    package var revision: Int { state.withLock { $0.machine.contents.revision } }
+
     /// The entry of a key, also a tombstone.
     package func entry(_ bucket: String, _ key: String) -> StoreEntry? {
         state.withLock { $0.machine.entry(StoreKey(bucket, key)) }

@@ -7,6 +7,8 @@ struct StoreContents: Sendable {
     private var writes: [String: StoreWrites] = [:]
     private var deletes = StoreWrites()
     private(set) var count = 0
+    /// Grows with each change.
+    private(set) var revision = 0
     /// The sum of the digests of live entries, which does not depend on their order. Tombstones do not count: nodes forget
     /// them at different times.
     private(set) var digest: UInt64 = 0
@@ -24,6 +26,7 @@ struct StoreContents: Sendable {
     mutating func put(_ entry: StoreEntry) {
         remove(entry.key)
         count += 1
+        revision += 1
         if entry.isTombstone {
             dead.updateValue(entry, forKey: entry.key)
             deadDigest &+= entry.digest
@@ -53,6 +56,7 @@ struct StoreContents: Sendable {
             return
         }
         count -= 1
+        revision += 1
         guard var list = writes[old.origin] else { return }
         list.forget(unless: isCurrent)
         writes[old.origin] = list
