@@ -52,7 +52,7 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
         // trust roots that changed since.
         _ = COpenSSL_SSL_CTX_set_session_cache_mode(pointer, CLong(SSL_SESS_CACHE_OFF))
         _ = SSL_CTX_set_num_tickets(pointer, 0)
-        // An idle connection frees its two record buffers (34 KiB).
+        // An idle connection of a stranger frees its two record buffers (34 KiB).
         _ = COpenSSL_SSL_CTX_set_mode(pointer, CLong(SSL_MODE_RELEASE_BUFFERS))
         guard SSL_CTX_set_cipher_list(pointer, cipherSuites) == 1 else {
             throw RPCTLSError(.configuration, "OpenSSL has none of the cipher suites \(cipherSuites)")

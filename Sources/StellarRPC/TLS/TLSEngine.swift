@@ -167,9 +167,12 @@ package struct TLSEngine: ~Copyable {
                 return output(then: .failed(error))
             }
             state = .established
+            // A peer with a certificate may keep its record buffers: to allocate them for each small call costs as much as
+            // its encryption.
+            if session.peerCertificate != nil { _ = COpenSSL_SSL_clear_mode(ssl, CLong(SSL_MODE_RELEASE_BUFFERS)) }
             effects = output(then: .established(session))
         }
-        return effects + read()
+        return effects.isEmpty ? read() : effects + read()
     }
 
     /// Why a handshake that OpenSSL accepted does not count.
@@ -209,8 +212,9 @@ package struct TLSEngine: ~Copyable {
             break
         }
         // OpenSSL's output goes before any response to the plaintext.
-        let delivery: [Effect] = plaintext.readableBytes > 0 ? [.deliver(plaintext)] : []
-        return output(then: nil) + delivery + (last.map { [$0] } ?? [])
+        var effects = output(then: plaintext.readableBytes > 0 ? .deliver(plaintext) : nil)
+        if let last { effects.append(last) }
+        return effects
     }
 
     private func wantsMore(_ result: CInt) -> Bool {
@@ -221,7 +225,9 @@ package struct TLSEngine: ~Copyable {
     private func output(then last: Effect?) -> [Effect] {
         var ciphertext = ByteBuffer()
         drain(into: &ciphertext)
-        return (ciphertext.readableBytes > 0 ? [.send(ciphertext)] : []) + (last.map { [$0] } ?? [])
+        var effects: [Effect] = ciphertext.readableBytes > 0 ? [.send(ciphertext)] : []
+        if let last { effects.append(last) }
+        return effects
     }
 
     private func drain(into ciphertext: inout ByteBuffer) {
