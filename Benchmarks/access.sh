@@ -7,7 +7,7 @@ help_if_requested "$@"
 [ "$(id -u)" = 0 ] || fail "needs root for network namespaces"
 bin=${STELLAR_BIN:-$root/bin}
 [ -x "$bin/stellar" ] || fail "$bin/stellar does not exist; run: make release"
-nodes=${1:-3} seconds=${2:-60} calls=101
+nodes=${1:-3} seconds=${2:-60} calls=301 warm_up=50
 work=$(mktemp -d /tmp/stellar-bench.XXXXXX)
 lab=$root/.build/debug/stellar-lab
 quietly swift build "${lean_build[@]}" --package-path "$root" --product stellar-lab || fail "cannot build stellar-lab"
@@ -35,13 +35,13 @@ address() { nsenter --net="/run/netns/b${1:0:1}$$n0" "$bin/sctl" --addr 10.77.0.
 us() { local t=$EPOCHREALTIME; echo "${t/[.,]/}"; }
 # compare WHAT CALL [BETWEEN]: alternately, so that both, and BETWEEN, see the same machine. Sets $added.
 compare() {
-    local what=$1 call=$2 kind start i
+    local what=$1 call=$2 kind start i orders=("secured open" "open secured")
     local -A times=([secured]="" [open]="")
-    for ((i = 0; i < calls; i++)); do
-        for kind in secured open; do
+    for ((i = -warm_up; i < calls; i++)); do
+        for kind in ${orders[i & 1]}; do
             start=$(us)
             "$call" $kind
-            times[$kind]+=" $(($(us) - start))"
+            [ $i -lt 0 ] || times[$kind]+=" $(($(us) - start))"
         done
         "${3:-true}"
     done
@@ -49,7 +49,7 @@ compare() {
     ours=$(median ${times[secured]})
     floor=$(median ${times[open]})
     added=$((ours - floor))
-    printf '%-44s %6s us   open %6s us   ratio %s\n' "$what" "$ours" "$floor" "$(ratio "$ours" "$floor")"
+    printf '%-44s %6s us   open %6s us   ratio %s\n' "$what" "$ours" "$floor" "$(paired "${times[secured]}" "${times[open]}")"
 }
 compare "cluster nodes, by the socket" socket
 compare "cluster nodes, by the address" address
