@@ -210,6 +210,28 @@ struct SecuredClusterTests {
         }
     }
 
+    /// After a theft, nobody waits until `cluster remove` has forgotten the node.
+    @Test func aRemovedNodeDelaysNoRotation() async throws {
+        try await StellarCluster.with(3) { cluster in
+            try await cluster.form()
+            let (first, stolen) = (cluster.nodes[0], cluster.nodes[2])
+            let authorities = {
+                try cluster.nodes.map { try Data(contentsOf: URL(filePath: "\($0.dataDirectory)/pki/authority.pem")) }
+            }
+            let before = try authorities()
+            let command = ["--addr", first.socket, "cluster", "remove", stolen.name]
+            let removal = try BackgroundProcess(BuiltProduct.path("sctl"), command, log: "\(first.directory)/removal")
+            defer { removal.kill() }
+            try await eventually("the node is refused") {
+                try String(contentsOfFile: removal.log, encoding: .utf8).contains("is refused") ? true : nil
+            }
+            removal.kill()
+            try await first.sctl("cluster", "rotate")
+            let after = try authorities()
+            #expect(after[0] != before[0] && after[1] == after[0] && after[2] == before[2])
+        }
+    }
+
     /// It would go on trusting the old authority.
     @Test func noHostIsAdmittedDuringARotation() async throws {
         try await StellarCluster.with(2) { cluster in

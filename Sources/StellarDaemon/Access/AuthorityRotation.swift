@@ -27,7 +27,7 @@ struct AuthorityRotation: Sendable {
     var finished: Alarm
 
     func run() async throws {
-        let unavailable = await cluster.nodes().filter { $0.belongs && !$0.isAvailable }
+        let unavailable = await nodes().filter { $0.belongs && !$0.isAvailable }
         guard unavailable.isEmpty else {
             throw AccessError(
                 .failedPrecondition,
@@ -43,6 +43,7 @@ struct AuthorityRotation: Sendable {
                 ($0.step, $0.certificate, $0.key) = (step, new.certificate, new.key)
             }
             let shares = await cluster.everywhere(
+                nodes(),
                 here: { try await apply(request) },
                 there: { try await $0.changeAuthority(request) }
             )
@@ -53,6 +54,11 @@ struct AuthorityRotation: Sendable {
         }
         for token in credentials.records.allTokens() { try await credentials.records.setToken(token.id, nil) }
         for login in logins { try await credentials.records.remove(login) }
+    }
+
+    /// Those that need the new authority. Gossip knows a removed node until it is forgotten.
+    private func nodes() async -> [NodeView] {
+        await cluster.nodes().filter { $0.isSelf || !credentials.records.isRemoved($0.id) }
     }
 
     /// This node's share of a step.
