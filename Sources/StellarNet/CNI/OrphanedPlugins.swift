@@ -7,14 +7,14 @@ enum OrphanedPlugins {
     /// count: their daemon may use the same path for other files.
     static func find(under directory: String) throws -> [pid_t] {
         let prefix = "CNI_NETNS=\(directory)/"
-        let own = try mountNamespace(of: "self")
+        let own = try FileSystem.namespace("mnt", of: "self")
         return try FileSystem.names(in: "/proc").compactMap { pid_t($0) }.filter { pid in
             // No environment: the process has ended, or belongs to another user.
             guard pid != getpid(), let environment = try? FileSystem.read("/proc/\(pid)/environ") else { return false }
             guard has(environment, prefix) else { return false }
             // A daemon with mounts of its own gets a new namespace with each start.
             if HostMounts.areSeparate { return isSame("/proc/\(pid)/root\(directory)", directory) }
-            return (try? mountNamespace(of: "\(pid)")) == own
+            return (try? FileSystem.namespace("mnt", of: "\(pid)")) == own
         }
     }
 
@@ -50,12 +50,5 @@ enum OrphanedPlugins {
         var (one, other) = (stat(), stat())
         return stat(path, &one) == 0 && stat(otherPath, &other) == 0
             && (one.st_dev, one.st_ino) == (other.st_dev, other.st_ino)
-    }
-
-    private static func mountNamespace(of process: String) throws -> UInt64 {
-        var information = stat()
-        let path = "/proc/\(process)/ns/mnt"
-        guard stat(path, &information) == 0 else { throw SystemCallError(errno, "stat \(path)") }
-        return UInt64(information.st_ino)
     }
 }

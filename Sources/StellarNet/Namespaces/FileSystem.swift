@@ -54,6 +54,18 @@ enum FileSystem {
         return names.sorted()
     }
 
+    /// The inode of a namespace of a process, which is the same for all processes in it (namespaces(7)).
+    ///
+    /// - Parameters:
+    ///   - kind: `mnt`, `net`.
+    ///   - process: its id, or `self`.
+    static func namespace(_ kind: String, of process: String) throws(SystemCallError) -> UInt64 {
+        var information = stat()
+        let path = "/proc/\(process)/ns/\(kind)"
+        guard stat(path, &information) == 0 else { throw SystemCallError(errno, "stat \(path)") }
+        return UInt64(information.st_ino)
+    }
+
     static func isExecutable(_ path: String) -> Bool {
         var information = stat()
         guard stat(path, &information) == 0, information.st_mode & S_IFMT == S_IFREG else { return false }

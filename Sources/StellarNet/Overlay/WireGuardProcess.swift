@@ -14,10 +14,11 @@ struct WireGuardProcess {
 
     /// Finds the process of a device. It blocks.
     init?(device: String) {
-        let network = Self.network(of: "self")
+        let network = try? FileSystem.namespace("net", of: "self")
         let found = ((try? FileSystem.names(in: "/proc")) ?? []).compactMap { Int32($0) }.first { pid in
             // Users and containers can give their programs this name, too.
-            guard ProcFile.read("/proc/\(pid)/comm") == "wireguard-go\n", Self.network(of: "\(pid)") == network,
+            guard ProcFile.read("/proc/\(pid)/comm") == "wireguard-go\n",
+                (try? FileSystem.namespace("net", of: "\(pid)")) == network,
                 Self.realUser(status: ProcFile.read("/proc/\(pid)/status") ?? "") == getuid()
             else { return false }
             return ProcFile.commandLine(of: pid)?.last == device
@@ -31,11 +32,6 @@ struct WireGuardProcess {
     static func realUser(status: String) -> uid_t? {
         let fields = status.split(separator: "\n").first { $0.hasPrefix("Uid:") }?.split(separator: "\t")
         return fields?.dropFirst().first.flatMap { uid_t($0) }
-    }
-
-    private static func network(of process: String) -> ino_t? {
-        var status = stat()
-        return stat("/proc/\(process)/ns/net", &status) == 0 ? status.st_ino : nil
     }
 
     /// Enlarges the receive buffer of its socket for IPv4. It blocks.

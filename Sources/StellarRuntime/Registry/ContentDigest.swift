@@ -1,5 +1,6 @@
 import COpenSSL
 package import FoundationEssentials
+import StellarRPC
 
 /// A digest of content: `sha256:` and 64 lower-case hexadecimal digits (OCI image specification, "Descriptors,
 /// digests"; `sha384` and `sha512` are accepted too).
@@ -42,11 +43,7 @@ package struct ContentDigest: Sendable, Hashable, CustomStringConvertible {
 
     package init(algorithm: Algorithm, bytes: some Sequence<UInt8>) {
         self.algorithm = algorithm
-        let digits = Array("0123456789abcdef".utf8)
-        self.hexadecimal = String(
-            decoding: bytes.flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] },
-            as: UTF8.self
-        )
+        self.hexadecimal = bytes.hexadecimal
     }
 
     /// The SHA-256 digest of `bytes`.
