@@ -5,7 +5,8 @@ import StellarStore
 ///
 /// Two writes of a node may arrive in any order. A node that got the removal of the turns before the later command would go
 /// back to what the earlier command said at first: so they are removed when every node has the later one, by the node that
-/// took it.
+/// took it. A turn can arrive after that node has forgotten its delete. The turn's own node removes it when it has forgotten the
+/// delete, too, a day or two later. Until then the turn has no effect.
 struct PastTurns: Sendable, Hashable {
     var keys: [StoreKey] = []
     /// The last write of this node that every node must have before.

@@ -37,6 +37,11 @@ struct DaemonScenarioTests {
         try await hold(348_343_275)
     }
 
+    /// A node returns after months and goes on with a rollout. The node that deleted the app has forgotten that.
+    @Test func aTurnOfADeletedAppGoesWithTheDelete() async throws {
+        try await hold(2_816_700_019)
+    }
+
     @Test(arguments: UInt64(1)...4)
     func rolloutsAndHealingKeepTheirPromises(seed: UInt64) async throws {
         try await hold(seed, .rollouts)

@@ -46,6 +46,7 @@ extension ClusterSimulation {
     func converge() {
         _ = run(within: Self.convergenceLimit) { self.differences().isEmpty }
         run(for: Self.restTime)
+        if hasTurnOfAHalfForgottenApp { passMonths() }
         _ = run(within: Self.turnLimit) {
             up.allSatisfy { index in lives[index]?.daemon.map { pastTurns(index, $0) } == [] }
         }
@@ -53,6 +54,17 @@ extension ClusterSimulation {
         let differences = differences()
         guard differences.isEmpty else { return ledger.add(differences) }
         for index in up { ledger.add(inspect(index)) }
+    }
+
+    /// Whether a turn stays until its own node forgets the app's delete, too (``PastTurns``).
+    private var hasTurnOfAHalfForgottenApp: Bool {
+        let stores = up.compactMap { lives[$0]?.daemon?.store }
+        return stores.flatMap { $0.entries(StoreBucket.rollouts) }.contains { turn in
+            let name = AppRecord.app(ofTurn: turn.key.key)
+            let delete = stores.first { $0.node == turn.origin }?.entry(StoreBucket.apps, name)
+            guard let delete, delete.value == nil else { return false }
+            return stores.contains { $0.node == delete.origin && $0.entry(StoreBucket.apps, name) == nil }
+        }
     }
 
     /// All that is not as it should be, as far as hosts and stores show it.
