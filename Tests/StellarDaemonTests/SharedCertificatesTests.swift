@@ -140,6 +140,33 @@ import Testing
         }
     }
 
+    /// Proxies start at the same moment, and the kernel dates files in steps of some milliseconds.
+    @Test func ofTwoAuthoritiesOfTheSameAgeOneStays() async throws {
+        let key = try #require(GossipKey(Array(0..<16)))
+        try await TemporaryDirectory.with { directory in
+            let database = try await Database.open(path: "\(directory)/db")
+            let store = try await ReplicatedStore.alone(database, node: "n")
+            let storages = ["a", "b"].map { CaddyStorage(directory: "\(directory)/\($0)") }
+            let written = WallClock.nanoseconds()
+            for storage in storages {
+                let texts = ["root.crt": storage.directory, "root.key": "x"]
+                try storage.write(SharedFiles(written: written, texts: texts), to: Self.root)
+                let certificates = SharedCertificates(
+                    storage: storage,
+                    store: store,
+                    keys: { [key] },
+                    nodes: { ["n"] },
+                    logger: Logger(label: "test")
+                )
+                await certificates.retry()
+                #expect(await certificates.synchronize() == (storage.directory != storages[0].directory))
+                #expect(await certificates.synchronize() == false)
+            }
+            #expect(storages[0].read(Self.root) == storages[1].read(Self.root))
+            await database.close()
+        }
+    }
+
     /// Caddy reads its lock as JSON, and waits while it is fresh.
     @Test func aLockIsLeftToItsHolder() async throws {
         try await TemporaryDirectory.with { directory in

@@ -93,8 +93,12 @@ actor SharedCertificates {
         let keys = await keys().map { $0.derived(for: "proxy storage") }
         guard let key = keys.first else { return false }
         if keys != knownKeys { (knownKeys, known) = (keys, [:]) }
-        let here = storage.written().filter { $0.key.kind == kind ?? $0.key.kind }
+        var here = storage.written().filter { $0.key.kind == kind ?? $0.key.kind }
         let shared = readShared(keys).filter { $0.key.kind == kind ?? $0.key.kind }
+        // The kernel dates files in steps of some milliseconds. Of two authorities of the same age, that of the store stays.
+        for (place, date) in here where place.kind == .authority && shared[place] == date {
+            if storage.read(place) != files(of: place, keys) { here[place] = date + 1 }
+        }
         var hasNewAuthority = false
         var changes: [StoreChange] = []
         for step in SharingStep.steps(here: here, shared: shared, now: WallClock.nanoseconds()) {
