@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/capability.h>
+#include <linux/filter.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
@@ -368,4 +369,11 @@ int CStellar_copy_descriptor(pid_t process, int fd) {
     int error = errno;
     close(handle);
     return copy < 0 ? -error : copy;
+}
+
+int CStellar_prefer_second_socket(int fd) {
+    // The program returns the index of a socket. The kernel ignores one that the group does not have (socket(7)).
+    struct sock_filter second = BPF_STMT(BPF_RET | BPF_K, 1);
+    struct sock_fprog program = {1, &second};
+    return setsockopt(fd, SOL_SOCKET, SO_ATTACH_REUSEPORT_CBPF, &program, sizeof program) == 0 ? 0 : -errno;
 }

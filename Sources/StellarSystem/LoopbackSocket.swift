@@ -1,3 +1,4 @@
+import CStellarLinux
 package import Glibc
 
 /// Sockets on the addresses 127.0.0.N of this host.
@@ -11,7 +12,26 @@ package enum LoopbackSocket {
     /// - Returns: the descriptor, which belongs to the caller, or -errno.
     package static func open(_ type: __socket_type, host: UInt8 = 1, port: inout UInt16) -> Int32 {
         let descriptor = socket(AF_INET, Int32(type.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
+        return descriptor >= 0 ? bound(descriptor, host: host, port: &port) : -errno
+    }
+
+    /// Opens a UDP socket on 127.0.0.1, which takes the port from an earlier such socket of the same user. That one gets no more
+    /// datagrams while this one is open, and can still answer those that it has. So a server is replaced without a loss.
+    ///
+    /// - Returns: the descriptor, which belongs to the caller, or -errno.
+    package static func takeOver(port: UInt16) -> Int32 {
+        let descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return -errno }
+        var (isOn, port) = (Int32(1), port)
+        setsockopt(descriptor, SOL_SOCKET, SO_REUSEPORT, &isOn, socklen_t(MemoryLayout<Int32>.size))
+        let result = bound(descriptor, host: 1, port: &port)
+        // If the kernel refuses, both sockets get datagrams.
+        if result >= 0 { _ = CStellar_prefer_second_socket(descriptor) }
+        return result
+    }
+
+    /// - Returns: the descriptor, or -errno after closing it.
+    private static func bound(_ descriptor: Int32, host: UInt8, port: inout UInt16) -> Int32 {
         var address = address(host, port)
         var length = socklen_t(MemoryLayout<sockaddr_in>.size)
         let isBound = withUnsafeMutablePointer(to: &address) { pointer in

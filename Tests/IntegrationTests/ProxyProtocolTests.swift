@@ -121,35 +121,33 @@ struct ProxyProtocolTests {
 
     @Test func connectionsOfAllKindsOutliveADeployToAnotherPort() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
-            let (image, program) = (try await cluster.push("webapp", WebApp.image()), try await WebApp.program())
+            let image = try await cluster.push("webapp", WebApp.image())
             let (first, front) = (cluster.nodes[0], cluster.nodes[2])
             try await cluster.form()
             try await cluster.haveRoutes()
             try await create("chat", image, [Self.endpoint("chat.test")], on: first)
             try await create("web", image, [Self.endpoint("web.test")], replicas: 2, on: first)
             for host in ["web", "chat"] { try await serves("https://\(host).test/", on: front) }
-            let command = front.wrapper + [program, "load", "web.test", "chat.test", "50ms"]
-            let load = try BackgroundProcess(command[0], Array(command.dropFirst()), log: "\(front.directory)/load")
-            var output: String { (try? String(contentsOfFile: load.log, encoding: .utf8)) ?? "" }
-            try await eventually("the clients run") { output.contains("ready") ? true : nil }
-
-            try await create("web", image, [Self.endpoint("web.test", 9090)], port: 9090, replicas: 2, on: first)
-            try await first.sctl("apps", "restart", "web")
-            try await first.sctl("apps", "scale", "web", "1")
-            try await first.sctl("apps", "scale", "chat", "2")
-            await load.stop()
-            let numbers = output.split(separator: "\n").last?.split(separator: " ").compactMap { Int($0) } ?? []
-            #expect(numbers.count == 4 && numbers[0] > 20 && numbers[1...2] == [0, 0], "\(output)")
+            let load = try await WebApp.load("web.test", socketsTo: "chat.test", from: front) {
+                try await create("web", image, [Self.endpoint("web.test", 9090)], port: 9090, replicas: 2, on: first)
+                try await first.sctl("apps", "restart", "web")
+                try await first.sctl("apps", "scale", "web", "1")
+                try await first.sctl("apps", "scale", "chat", "2")
+            }
+            #expect(load.requests > 20 && load.failed == 0 && load.closed == 0, "\(load)")
         }
     }
 
-    /// The cluster is first of the version of `scripts/earlier-release.sh`, if that was built, or else started with `--insecure`.
+    /// The cluster is first of the version of `scripts/earlier-release.sh`, if that was built. Or else it runs a copy of
+    /// this version, with `--insecure`.
     @Test func anOpenClusterTurnsSecureUnderLoadDespiteFailures() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
-            let (image, program) = (try await cluster.push("webapp", WebApp.image()), try await WebApp.program())
+            let image = try await cluster.push("webapp", WebApp.image())
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
             let earlier = ProcessInfo.processInfo.environment["STELLAR_EARLIER_PROGRAMS"]
-            for node in cluster.nodes { node.usePrograms(in: earlier) }
+            let programs = ["stellar", "stellar-log", "stellar-cni-ipam"].map(BuiltProduct.path)
+            try await ChildProcess.check("cp", programs + [first.directory])
+            for node in cluster.nodes { node.usePrograms(in: earlier ?? first.directory) }
             try await cluster.form(earlier == nil ? ["--insecure"] : [])
             try await cluster.haveRoutes()
             try await create("web", image, [Self.endpoint("web.test")], replicas: 3, on: first)
@@ -161,18 +159,7 @@ struct ProxyProtocolTests {
                 return proxies + [try await first.ctr("tasks", "ls"), try await late.ctr("tasks", "ls")]
             }
             let before = try await tasks()
-            /// Returns how many requests failed meanwhile, and how many websockets were closed.
-            func underLoad(_ name: String, _ body: () async throws -> Void) async throws -> [Substring] {
-                let command = [first.wrapper[1], program, "load", "web.test", "web.test", "50ms"]
-                let load = try BackgroundProcess("nsenter", command, log: "\(first.directory)/\(name)")
-                defer { load.kill() }
-                var output: String { (try? String(contentsOfFile: load.log, encoding: .utf8)) ?? "" }
-                try await eventually("the clients run") { output.contains("ready") ? true : nil }
-                try await body()
-                _ = await load.stop()
-                return Array(output.split(separator: "\n").last?.split(separator: " ").dropFirst().prefix(2) ?? [])
-            }
-            let upgrade = try await underLoad("upgrade") {
+            let upgrade = try await WebApp.load("web.test", socketsTo: "web.test", from: first) {
                 for node in cluster.nodes {
                     // Fails in the first step, at the nodes that still have the flag or the version.
                     let errors = try await first.run("cluster", "secure").errors
@@ -184,10 +171,20 @@ struct ProxyProtocolTests {
                     try await cluster.seeEachOther()
                 }
             }
-            // Another version gives Caddy another configuration, and that closes websockets.
-            #expect(earlier == nil ? upgrade == ["0", "0"] : upgrade.first == "0", "\(upgrade)")
+            // Another version gives Caddy another configuration. That closes websockets, and can reset the connection that each
+            // of the four clients is about to use.
+            let isCalm = earlier == nil ? upgrade.failed + upgrade.closed == 0 : upgrade.failed <= 4
+            #expect(isCalm && !upgrade.description.contains("status"), "\(upgrade)")
+            try await eventually("each proxy has the new nameserver alone") {
+                let found = try await ChildProcess.run(
+                    "pgrep",
+                    ["-af", "proxy-names --directory \(cluster.directory)/"]
+                )
+                let commands = found.output.split(separator: "\n")
+                return commands.count == 3 && commands.allSatisfy { $0.contains(programs[0]) } ? true : nil
+            }
             #expect(try await first.run("cluster", "health").errors.contains("cluster secure"))
-            let securing = try await underLoad("securing") {
+            let securing = try await WebApp.load("web.test", socketsTo: "web.test", from: first) {
                 // One node cannot do the second step, and nobody repeats the command.
                 let obstacle = "\(late.dataDirectory)/gossip-keys.json"
                 try FileManager.default.createDirectory(atPath: obstacle, withIntermediateDirectories: false)
@@ -199,7 +196,7 @@ struct ProxyProtocolTests {
                 // Each proxy made an authority for private names. Now they learn of the oldest, in one of their passes.
                 try await Task.sleep(for: .seconds(6))
             }
-            #expect(securing == ["0", "0"])
+            #expect(securing.failed == 0 && securing.closed == 0, "\(securing)")
             #expect(try await tasks() == before)
             for node in cluster.nodes { try await node.sctl("proxy", "reload") }
             try await eventually("the proxies have one authority") {

@@ -89,6 +89,9 @@ int CStellar_receive_datagrams(int fd, CStellar_datagram *datagrams, size_t capa
 /// sendmmsg(2) without waiting. Leaves out empty datagrams, and those that the kernel does not take.
 void CStellar_send_datagrams(int fd, const CStellar_datagram *datagrams, int count);
 
+/// Of two sockets that share a port (SO_REUSEPORT), the one that was bound second gets all datagrams. `fd` is one of them.
+int CStellar_prefer_second_socket(int fd);
+
 /// pipe2(2) with O_CLOEXEC: `ends` gets the one for reading and the one for writing.
 int CStellar_pipe(int ends[2]);
 

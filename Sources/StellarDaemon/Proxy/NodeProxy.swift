@@ -305,12 +305,14 @@ actor NodeProxy {
             return
         }
         isStopped = false
+        guard !isStarting else { return }
+        if let former = parts.outdatedNames() { await replaceNames(former) }
         let (names, caddy) = (parts.running(.names), parts.running(.caddy))
         if names != nil, let caddy {
             if status != .running(pid: caddy.pid) { await adopt(caddy) }
             return
         }
-        guard ContinuousClock.now >= nextStart, !isStarting else { return }
+        guard ContinuousClock.now >= nextStart else { return }
         isStarting = true
         defer { isStarting = false }
         do {
@@ -318,6 +320,21 @@ actor NodeProxy {
         } catch {
             fail(Cause(of: error).message)
         }
+    }
+
+    /// Caddy responds with 503 while it has no nameserver. So the former one ends when Caddy asks the new one.
+    private func replaceNames(_ former: DetachedProcess) async {
+        isStarting = true
+        defer { isStarting = false }
+        // The program may be missing for a moment, while somebody installs it.
+        guard (try? await parts.startNames()) != nil else { return }
+        // A new one that has ended could not share the port. It starts again when that is free.
+        if parts.running(.names) != nil, let caddy = parts.running(.caddy), status != .running(pid: caddy.pid) {
+            await adopt(caddy)
+            // Caddy's former configuration may have the former port.
+            guard refused == nil else { return }
+        }
+        former.signal(SIGTERM)
     }
 
     /// Caddy runs: from an earlier daemon, or since a moment ago.
@@ -342,14 +359,7 @@ actor NodeProxy {
         if !hasCaddy { await certificates.prepare() }
         await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
         let configuration = try configuration()
-        if !hasNames {
-            let ports = configuration.ports
-            let arguments = [
-                "proxy-names", "--directory", files.table.directory, "--storage", parts.storage.directory, "--port",
-                "\(ports.names)", "--pages", "\(ports.pages)",
-            ]
-            try parts.start(.names, program: parts.ownProgram, arguments)
-        }
+        if !hasNames { try await parts.startNames() }
         guard !hasCaddy else { return }
         for (port, flag) in [(settings.httpPort, "--proxy-http-port"), (settings.httpsPort, "--proxy-https-port")] {
             guard let holder = PortHolder.ofTCP(port: port) else { continue }

@@ -13,7 +13,7 @@ struct ProxyFiles {
 
     init(parts: ProxyParts) {
         self.parts = parts
-        table = ProxyTable(directory: "\(parts.stateDirectory)/hosts")
+        table = parts.table
     }
 
     /// Writes what has changed. If it fails, the next call writes the rest.

@@ -1,8 +1,12 @@
+import Glibc
 import StellarCore
 import StellarNet
 
 /// The proxy's nameserver as a process of its own.
 package struct ProxyNamesProcess: Sendable {
+    /// What it prints when it has its port.
+    static let ready = "ready"
+
     private let server: ProxyNamesServer
 
     /// - Parameters:
@@ -24,5 +28,7 @@ package struct ProxyNamesProcess: Sendable {
     }
 
     /// Serves for ever; returns the number of an error (errno(3)) if it cannot.
-    package func run() -> Int32 { server.run() }
+    package func run() -> Int32 {
+        server.run { _ = write(STDOUT_FILENO, Self.ready, Self.ready.utf8.count) }
+    }
 }

@@ -25,6 +25,7 @@ struct ProxyParts: Sendable {
         try Disk.makeDirectory(storage.directory, mode: 0o700)
     }
 
+    var table: ProxyTable { ProxyTable(directory: "\(stateDirectory)/hosts") }
     var storage: CaddyStorage { CaddyStorage(directory: "\(dataDirectory)/storage") }
 
     /// Caddy, if it is installed.
@@ -40,13 +41,41 @@ struct ProxyParts: Sendable {
     /// The process of a part, if it runs.
     func running(_ part: Part) -> DetachedProcess? {
         guard let process = DetachedProcess(ProcFile.read(file(of: part)) ?? ""), process.isRunning else { return nil }
-        // After an upgrade of the daemon the nameserver is the former program, and may not understand the new configuration.
-        guard part != .names || !Disk.isReplaced(Disk.linkTarget("/proc/\(process.pid)/exe")) else {
-            process.signal(SIGTERM)
-            return nil
-        }
         return process
     }
+
+    /// The nameserver, if it is another program than ours, or has other ports. After an upgrade it may not understand the new
+    /// configuration.
+    func outdatedNames() -> DetachedProcess? {
+        // A process that starts or ends has no command line.
+        guard let process = running(.names), let command = ProcFile.commandLine(of: process.pid), !command.isEmpty,
+            let arguments = try? namesArguments()
+        else { return nil }
+        let isReplaced = Disk.isReplaced(Disk.linkTarget("/proc/\(process.pid)/exe"))
+        return isReplaced || command != [ownProgram] + arguments ? process : nil
+    }
+
+    private func namesArguments() throws -> [String] {
+        let ports = try ports()
+        return [
+            "proxy-names", "--directory", table.directory, "--storage", storage.directory, "--port", "\(ports.names)",
+            "--pages", "\(ports.pages)",
+        ]
+    }
+
+    /// Starts the nameserver, and waits until it has its port, has ended, or is late.
+    ///
+    /// - Throws: `DetachedProcess.Failure`, ``DiskError``.
+    func startNames() async throws {
+        try start(.names, program: ownProgram, try namesArguments())
+        let end = ContinuousClock.now + Self.namesLimit
+        while lastWords(.names) != ProxyNamesProcess.ready, running(.names) != nil, ContinuousClock.now < end {
+            try await Task.sleep(for: .milliseconds(5))
+        }
+    }
+
+    /// It needs some milliseconds on an idle host.
+    private static let namesLimit = Duration.seconds(5)
 
     /// - Throws: `DetachedProcess.Failure`, ``DiskError``.
     func start(_ part: Part, program: String, _ arguments: [String]) throws {
@@ -79,7 +108,10 @@ struct ProxyParts: Sendable {
     /// The ports that the parts use among themselves: those of before, so that a part finds the other after one was restarted.
     func ports() throws -> CaddyConfiguration.Ports {
         let known = (ProcFile.read(portsFile) ?? "").split(whereSeparator: \.isWhitespace).compactMap { UInt16($0) }
-        if known.count == 2 { return .init(names: known[0], pages: known[1]) }
+        // Earlier versions took any port.
+        if known.count == 2, known.allSatisfy(Self.privilegedPorts.contains) {
+            return .init(names: known[0], pages: known[1])
+        }
         guard let names = Self.freePort(SOCK_DGRAM, hosts: [1]),
             let pages = Self.freePort(SOCK_STREAM, hosts: [1, 2, 3, 5])
         else {

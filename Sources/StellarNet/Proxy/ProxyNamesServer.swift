@@ -25,14 +25,15 @@ package struct ProxyNamesServer: Sendable {
         (self.table, self.storage, self.port, self.pages) = (table, storage, port, pages)
     }
 
-    /// Serves for ever.
+    /// Serves for ever, in the place of an earlier server on the port.
     ///
+    /// - Parameter ready: called when it has the port.
     /// - Returns: the number of the error (errno(3)) if the port cannot be used.
-    package func run() -> Int32 {
-        var port = port
-        let descriptor = LoopbackSocket.open(SOCK_DGRAM, port: &port)
+    package func run(ready: () -> Void) -> Int32 {
+        let descriptor = LoopbackSocket.takeOver(port: port)
         guard descriptor >= 0 else { return -descriptor }
         defer { close(descriptor) }
+        ready()
         var buffer = [UInt8](repeating: 0, count: Self.maximumBytes)
         while true { answer(descriptor, &buffer) }
     }
