@@ -35,6 +35,8 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
     var outages: [Int: Int64] = [:]
     /// Seconds that have passed on the clocks of all stores beside the simulated time: months need not be simulated.
     private(set) var passed: Int64 = 0
+    /// Whether nodes were cut off from each other while they passed.
+    private(set) var wasSplitForMonths = false
     /// By node, the error of its wall clock, in seconds.
     var clockErrors: [Int: Int64] = [:]
     private let directory: String
@@ -254,6 +256,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
 
     /// Months pass, in which nothing happens: afterwards live nodes have forgotten old deletes, and the nodes that are lost.
     func passMonths() {
+        if !gossip.network.groups.isEmpty { wasSplitForMonths = true }
         for _ in 0..<2 {
             passed += 40 * 24 * 3600
             run(for: Self.storeConfiguration.purgeInterval + .seconds(10))

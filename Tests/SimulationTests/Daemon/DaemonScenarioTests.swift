@@ -42,6 +42,12 @@ struct DaemonScenarioTests {
         try await hold(2_816_700_019)
     }
 
+    /// A split of months quarantines a command; a replica becomes `once` while the nodes are new.
+    @Test(arguments: [700_934, 800_598])
+    func whatTheDocumentsAllowIsNoViolation(seed: UInt64) async throws {
+        try await hold(seed)
+    }
+
     @Test(arguments: UInt64(1)...4)
     func rolloutsAndHealingKeepTheirPromises(seed: UInt64) async throws {
         try await hold(seed, .rollouts)

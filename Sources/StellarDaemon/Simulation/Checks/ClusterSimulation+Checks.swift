@@ -12,6 +12,8 @@ extension ClusterSimulation {
     static let convergenceLimit = Duration.seconds(300)
     /// Longer than a pass of the reconciler: what is as it should be stays so.
     static let restTime = Duration.seconds(20)
+    /// A replica that runs, and may run only once from now on, stops within this if it cannot have a lease yet.
+    private static let leaseTime = Duration.seconds(2)
     /// A pass removes past turns only if all nodes respond in time, and networks lose packets.
     private static let turnLimit = Reconciler.period * 2
     /// What a node reports at the very end of that is on its way to the others.
@@ -45,7 +47,9 @@ extension ClusterSimulation {
     /// Waits until the cluster is as it should be, and checks that it stays so.
     func converge() {
         _ = run(within: Self.convergenceLimit) { self.differences().isEmpty }
-        run(for: Self.restTime)
+        run(for: Self.leaseTime)
+        _ = run(within: Self.convergenceLimit) { self.differences().isEmpty }
+        run(for: Self.restTime - Self.leaseTime)
         if hasTurnOfAHalfForgottenApp { passMonths() }
         _ = run(within: Self.turnLimit) {
             up.allSatisfy { index in lives[index]?.daemon.map { pastTurns(index, $0) } == [] }
@@ -129,7 +133,10 @@ extension ClusterSimulation {
 
     private func recordDifferences(_ app: String, _ record: AppRecord?) -> [Violation] {
         let commands = ledger.commands.filter { $0.app == app }
-        let kept = commands.filter { !$0.isGone }.compactMap(\.version).max()
+        let held = quarantined(app)
+        let kept = commands.filter { !$0.isGone }.compactMap(\.version).filter { version in
+            !held.contains { version.command <= $0 }
+        }.max()
         // An earlier delete, of a node that was away while a later one was forgotten, is as good as none.
         let isEarlierDelete =
             passed > 0 && record.map { $0.value == nil && $0.version < kept ?? $0.version } ?? false
@@ -158,6 +165,13 @@ extension ClusterSimulation {
             return [Violation(rule: .foreign, time: time, detail: detail)]
         }
         return []
+    }
+
+    /// The commands about an app that wait for a person's decision, as one side wrote them in a split that lasted months.
+    private func quarantined(_ app: String) -> [AppVersion.Write] {
+        guard wasSplitForMonths else { return [] }
+        let entries = lives.flatMap { $0?.daemon?.store.snapshot().quarantined ?? [] }.map(\.entry)
+        return entries.filter { $0.key == StoreKey(StoreBucket.apps, app) }.map { AppVersion($0).command }
     }
 
     private func hostDifferences(_ index: Int, _ apps: [DesiredApp]) -> [Violation] {
