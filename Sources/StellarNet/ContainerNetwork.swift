@@ -31,8 +31,7 @@ package final class ContainerNetwork: Sendable {
         var mtu: UInt32?
         /// The subnets with containers elsewhere.
         var reachable: [IPv4Subnet] = []
-        var own: GuardedHost?
-        var others: [GuardedHost] = []
+        var guards = NodeGuards()
         /// nil before ``ContainerNetwork/publish(_:)``: what an earlier daemon published stays.
         var forwards: [PortForward]?
         var isPrepared = false
@@ -98,13 +97,12 @@ package final class ContainerNetwork: Sendable {
     ///
     /// - Parameters:
     ///   - reachable: The subnets that containers reach without masquerade: those of the other nodes.
-    ///   - own: The ports of this host that containers may not use; nil allows all.
-    ///   - others: Those of the other nodes.
-    package func setRules(reachable: [IPv4Subnet], own: GuardedHost?, others: [GuardedHost]) async throws {
+    ///   - guards: Set them before the subnet: the first rules take the place of those of an earlier daemon.
+    package func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws {
         let isNew = place.withLock { place in
             let before = place
-            (place.reachable, place.own, place.others) = (reachable, own, others)
-            return before.reachable != reachable || before.own != own || before.others != others
+            (place.reachable, place.guards) = (reachable, guards)
+            return before.reachable != reachable || before.guards != guards
         }
         guard isNew, let subnet, isPrepared else { return }
         _ = try await turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
@@ -257,8 +255,7 @@ package final class ContainerNetwork: Sendable {
             subnet: subnet,
             network: configuration.network ?? subnet,
             reachable: place.reachable,
-            own: place.own,
-            others: place.others,
+            guards: place.guards,
             forwards: place.forwards
         )
         return Firewall(rules: rules)

@@ -50,6 +50,7 @@ struct NodeNetworkTests {
                     network: try #require(IPv4Subnet("172.16.0.0/12")),
                     address: address,
                     overlay: .routes,
+                    guarded: GuardedHost(address: IPv4Address(10, 0, 0, 2), apiPort: 9000, gossipPort: 7946),
                     hasPeers: hasPeers,
                     repairPeriod: .seconds(86_400)
                 ),
@@ -327,6 +328,23 @@ struct NodeNetworkTests {
         }
     }
 
+    /// Without an address there are no routes, and gossip does not know node c.
+    @Test func containersAreKeptOutBeforeTheyHaveASubnetAndWithoutRoutes() async throws {
+        try await with { pair in
+            let node = try await pair.node(address: nil)
+            try await node.load()
+            #expect(pair.host.guards.own != nil && pair.host.used.isEmpty)
+            try await running(node) {
+                try await holdsTheFirstSubnet(pair, node)
+                let claim = StoreChange(StoreBucket.network, NetworkKeys.subnet("c"), Array("172.16.4.0/22".utf8))
+                let fact = NetworkFact(address: IPv4Address(10, 0, 0, 3), mode: .routes)
+                try await pair.a.write([claim, StoreChange(NodeFacts.networkKey("c"), fact.encoded)])
+                try await eventually("c counts") { pair.host.guards.others.first?.address == fact.address ? true : nil }
+                #expect(pair.host.guards.otherSubnets == [Self.second] && pair.host.plan == nil)
+            }
+        }
+    }
+
     /// Containers have IPv4 addresses, so the routes to them lead to IPv4 addresses of hosts.
     @Test func aHostWithoutAnIPv4AddressReportsItAsAProblemWhereThereAreOtherNodes() async throws {
         try await with { pair in
@@ -352,7 +370,7 @@ private final class FakeSubnetHost: SubnetPort {
         var link: HostLink? = HostLink(name: "eth0", mtu: 1500, isConnected: true)
         var foreign: [ForeignNetwork] = []
         var reachable: [IPv4Subnet] = []
-        var others: [GuardedHost] = []
+        var guards = NodeGuards()
         var mtu: UInt32?
     }
 
@@ -396,12 +414,13 @@ private final class FakeSubnetHost: SubnetPort {
 
     func set(foreign: [ForeignNetwork]) { state.withLock { $0.foreign = foreign } }
 
-    func setRules(reachable: [IPv4Subnet], own: GuardedHost?, others: [GuardedHost]) async throws {
-        state.withLock { ($0.reachable, $0.others) = (reachable, others) }
+    func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws {
+        state.withLock { ($0.reachable, $0.guards) = (reachable, guards) }
     }
 
     /// The largest packet of containers.
     var mtu: UInt32? { state.withLock { $0.mtu } }
+    var guards: NodeGuards { state.withLock { $0.guards } }
     /// What containers reach without masquerade.
     var reachable: [IPv4Subnet] { state.withLock { $0.reachable } }
 

@@ -24,8 +24,8 @@ struct HostSubnet: SubnetPort {
 
     func foreignNetworks() async throws -> [ForeignNetwork] { try await network.foreignNetworks() }
 
-    func setRules(reachable: [IPv4Subnet], own: GuardedHost?, others: [GuardedHost]) async throws {
-        try await network.setRules(reachable: reachable, own: own, others: others)
+    func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws {
+        try await network.setRules(reachable: reachable, guards: guards)
     }
 
     func overlayKey() async throws -> WireGuardKey { try await overlay.publicKey() }

@@ -49,23 +49,6 @@ extension NodeNetwork {
         if let plan { try await apply(plan, link: mtu) }
     }
 
-    /// Where the other live nodes have their APIs and their gossip.
-    private func otherNodes() async -> [GuardedHost] {
-        await gossip.members().flatMap { member -> [GuardedHost] in
-            guard !member.isSelf, let gossip = HostPort(member.address), let address = IPv4Address(gossip.host) else {
-                return []
-            }
-            let api = HostPort(NodeAnnouncement(metadata: member.metadata).address)
-            return Set([address, api.flatMap { IPv4Address($0.host) } ?? address]).map {
-                GuardedHost(
-                    address: $0,
-                    apiPort: UInt16(clamping: api?.port ?? gossip.port),
-                    gossipPort: UInt16(clamping: gossip.port)
-                )
-            }
-        }.sorted { ($0.address, $0.apiPort) < ($1.address, $1.apiPort) }
-    }
-
     /// Ethernet's. Containers do not get more: what leaves the cluster passes links that carry no more.
     private static let ordinaryMTU: UInt32 = 1500
 
@@ -129,12 +112,6 @@ extension NodeNetwork {
             outcome = try await host.apply(plan, after: appliedPlan)
             appliedPlan = plan
             overlayProblem = nil
-            let guarded = settings.guarded == nil ? [] : await otherNodes()
-            try await host.setRules(
-                reachable: plan.routes.map(\.destination),
-                own: settings.guarded,
-                others: guarded
-            )
             // Without a tunnel the link itself is the limit, where it carries less than Ethernet.
             let small = link.flatMap { $0 < Self.ordinaryMTU ? $0 : nil }
             try await host.setMTU(outcome.mtu ?? small, isRenewed: outcome.hadTunnel)

@@ -199,10 +199,18 @@ actor NodeNetwork {
     /// The order matters: the host changes before the containers, and the routes lead to what the host has.
     private func reconcileInTurn() async throws {
         defer { signalStanding() }
-        try await evaluateClaim()
-        if case .held(let subnet) = claims.standing { try await useOnHost(subnet) }
-        try await moveContainersIfDue()
-        try await applyRoutes()
+        do {
+            try await evaluateClaim()
+            // Containers are kept out from the host's first rules on, and whatever fails.
+            if appliedPlan == nil { try await applyRules() }
+            if case .held(let subnet) = claims.standing { try await useOnHost(subnet) }
+            try await moveContainersIfDue()
+            try await applyRoutes()
+        } catch {
+            try? await applyRules()
+            throw error
+        }
+        try await applyRules()
     }
 
     private func signalStanding() {

@@ -27,7 +27,7 @@ protocol SubnetPort: Sendable {
     /// Sets the subnets that containers reach without masquerade, and the ports of nodes that they may not use.
     ///
     /// - Throws: `NetworkError`.
-    func setRules(reachable: [IPv4Subnet], own: GuardedHost?, others: [GuardedHost]) async throws
+    func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws
     /// This host's public key for encrypted tunnels.
     ///
     /// - Throws: `NetworkError`.

@@ -26,14 +26,7 @@ import StellarCore
 ///     -A STELLAR-stellar0 -s 172.16.0.0/21 -o stellar0 -j ACCEPT
 ///     -A STELLAR-stellar0 -o stellar0 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
 ///
-/// Containers cannot use the API and the gossip of nodes, of this host and of others, unless the configuration allows it:
-///
-///     -A INPUT -i stellar0 -j STELLAR-stellar0-own
-///     -A STELLAR-stellar0-own -p tcp -m tcp --dport 9000 -j REJECT --reject-with tcp-reset
-///     -A FORWARD -i stellar0 -m conntrack --ctstate NEW -j STELLAR-stellar0-api
-///     -A STELLAR-stellar0-api -d 10.0.0.2/32 -p tcp -m tcp --dport 9000 -j REJECT --reject-with tcp-reset
-///
-/// Published ports have rules of their own (`NodeFirewall+Ports.swift`).
+/// Published ports have rules of their own (`NodeFirewall+Ports.swift`), and so have the ``NodeGuards``.
 ///
 /// ## Design
 /// The bridge's name is in the chain's name, so two daemons on one host have rules of their own. It is a pure function from the
@@ -47,11 +40,7 @@ struct NodeFirewall: Sendable, Hashable {
     var network: IPv4Subnet
     /// The subnets that are reached without masquerade, beside ``subnet``.
     var reachable: [IPv4Subnet] = []
-
-    /// The ports of this host that containers may not use.
-    var own: GuardedHost?
-    /// Those of the other nodes.
-    var others: [GuardedHost] = []
+    var guards = NodeGuards()
     /// The published ports; nil leaves their rules as they are.
     var forwards: [PortForward]?
 
@@ -85,34 +74,17 @@ struct NodeFirewall: Sendable, Hashable {
 
     /// The changes from the present rules to the wanted ones; none where they are equal.
     func changes(from saved: FirewallTables) -> [Change] {
-        let guards = guardChains.flatMap { $0.steps(from: saved.filter) }
+        let ports = portGuards.flatMap { $0.steps(from: saved.filter) }
         let sizes = FirewallChain(name: chain, rules: segmentSizes, jumps: [.init(builtin: "FORWARD")])
         let mangle = sizes.steps(from: saved.mangle)
-        let loopback = forwards == nil ? [] : loopbackGuard.steps(from: saved.mangle)
+        let drops = ([sourceGuard] + (forwards == nil ? [] : [loopbackGuard])).flatMap { $0.steps(from: saved.mangle) }
         var changes: [Change] = []
-        // Before the rules that need it.
-        if !loopback.isEmpty { changes.append(Change(text: Self.section("mangle", loopback))) }
+        // Before the rules that need them.
+        if !drops.isEmpty { changes.append(Change(text: Self.section("mangle", drops))) }
         if let change = change(from: saved) { changes.append(Change(text: change)) }
-        if !guards.isEmpty { changes.append(Change(text: Self.section("filter", guards))) }
+        if !ports.isEmpty { changes.append(Change(text: Self.section("filter", ports))) }
         if !mangle.isEmpty { changes.append(Change(text: Self.section("mangle", mangle), isOptional: true)) }
         return changes
-    }
-
-    /// First in its chain each: a rule of the host that accepts a port would come before them otherwise.
-    private var guardChains: [FirewallChain] {
-        let new = "-i \(bridge) -m conntrack --ctstate NEW"
-        return [
-            FirewallChain(
-                name: "\(chain)-own",
-                rules: own?.rules("") ?? [],
-                jumps: [.init(builtin: "INPUT", condition: "-i \(bridge)", position: 1)]
-            ),
-            FirewallChain(
-                name: "\(chain)-api",
-                rules: others.flatMap { $0.rules("-d \($0.address)/32 ") },
-                jumps: [.init(builtin: "FORWARD", condition: new, position: 1)]
-            ),
-        ]
     }
 
     /// The steps that containers need; nil where there are none.
@@ -134,7 +106,7 @@ struct NodeFirewall: Sendable, Hashable {
 
     /// The steps that remove all rules; nil where there are none.
     func removal(from saved: FirewallTables) -> String? {
-        let names = [""] + ["own", "api", "pub", "src", "lo"].map { "-\($0)" }
+        let names = [""] + ["own", "api", "pub", "src", "lo", "wg"].map { "-\($0)" }
         let tables = [("nat", saved.nat), ("filter", saved.filter), ("mangle", saved.mangle)]
         let sections = tables.compactMap { name, table -> String? in
             let steps = names.flatMap { FirewallChain.removal(of: chain + $0, from: table) }

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import StellarCore
 import StellarTestKit
 import Testing
 
@@ -113,10 +114,26 @@ struct OverlayFaultTests {
             _ = try await first.inside("ip", "route", "add", "172.30.0.0/16", "via", second.address)
             _ = try await first.inside("busybox", "ping", "-c", "1", "-W", "1", "172.30.0.1")
             #expect(try await cluster.containerPackets() > 0)
+            try await sendsNothingInClear(second, to: first)
             for node in cluster.nodes {
                 try await node.sctl("apps", "delete", node.name)
             }
         }
+    }
+
+    /// A neighbour sends with an address of a node's subnet, beside the tunnel. The response would come through the tunnel.
+    private func sendsNothingInClear(_ from: StellarCluster.Node, to: StellarCluster.Node) async throws {
+        func gateway(_ node: StellarCluster.Node) async throws -> String {
+            "\(try #require(IPv4Subnet(try await node.ownSubnet())?.gateway))"
+        }
+        let (source, target) = (try await gateway(from), try await gateway(to))
+        let ping = ["busybox", "ping", "-c", "1", "-W", "2", "-I", source, target]
+        #expect(try await from.inside(ping).status == 0)
+        for node in [from, to] {
+            _ = try await node.inside("sh", "-c", "echo 0 | tee /proc/sys/net/ipv4/conf/*/rp_filter")
+        }
+        try #require(await from.inside("ip", "route", "add", target, "via", to.address).status == 0)
+        #expect(try await from.inside(ping).status == 1)
     }
 
     /// The other nodes remove everything of a forgotten node, and have it again when the node comes back.

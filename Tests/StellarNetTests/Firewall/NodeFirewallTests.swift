@@ -42,8 +42,8 @@ struct NodeFirewallTests {
     /// The API and the gossip of this node, and of the others.
     @Test func containersAreKeptOffThePortsOfNodes() throws {
         var rules = try firewall()
-        rules.own = GuardedHost(address: IPv4Address(10, 0, 0, 1), apiPort: 9000, gossipPort: 7946)
-        rules.others = [GuardedHost(address: IPv4Address(10, 0, 0, 2), apiPort: 9001, gossipPort: 7946)]
+        rules.guards.own = GuardedHost(address: IPv4Address(10, 0, 0, 1), apiPort: 9000, gossipPort: 7946)
+        rules.guards.others = [GuardedHost(address: IPv4Address(10, 0, 0, 2), apiPort: 9001, gossipPort: 7946)]
         let changes = rules.changes(from: FirewallTables(Self.whole)).filter { !$0.isOptional }
         let text = try #require(changes.first?.text)
         #expect(
@@ -69,6 +69,21 @@ struct NodeFirewallTests {
         #expect(rules.changes(from: tables).allSatisfy { !$0.text.contains("-own") && !$0.text.contains("-api") })
         let removal = try #require(try firewall().changes(from: tables).first { $0.text.contains("-own") }?.text)
         #expect(removal.contains("-X STELLAR-stellar0-own\n") && removal.contains("-X STELLAR-stellar0-api\n"))
+    }
+
+    /// Another node has claimed the subnet of this host's VPN.
+    @Test func theHostsOwnNetworksAreNotTakenForContainers() throws {
+        var rules = try firewall()
+        rules.guards = NodeGuards(
+            own: GuardedHost(address: IPv4Address(10, 0, 0, 1), apiPort: 9000, gossipPort: 7946),
+            otherSubnets: [try #require(IPv4Subnet("172.16.4.0/22"))],
+            foreign: [ForeignNetwork(subnet: try #require(IPv4Subnet("172.16.5.0/24")), link: "tun0")],
+            isEncrypted: true
+        )
+        let exception = "-s 172.16.5.0/24 -i tun0 -j RETURN"
+        #expect(rules.sourceGuard.rules.suffix(2) == [exception, "-s 172.16.0.0/21 -j DROP"])
+        #expect(rules.portGuards[0].rules.first == exception)
+        #expect(rules.portGuards[0].jumps.map(\.condition) == ["-i stellar0", "-s 172.16.4.0/22"])
     }
 
     /// What iptables 1.8.9 prints, so that rules which are there are found again.

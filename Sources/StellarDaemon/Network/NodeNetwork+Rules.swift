@@ -1,0 +1,42 @@
+import StellarCore
+import StellarNet
+
+/// What the firewall has to know of the other nodes.
+extension NodeNetwork {
+    /// Needs no routes, and no subnet.
+    func applyRules() async throws {
+        let claims = SubnetTable(storedClaims).standing.filter { $0.node != settings.node }
+        var guards = NodeGuards(own: settings.guarded, otherSubnets: claims.map(\.subnet), foreign: foreign)
+        if case .wireguard = settings.overlay { guards.isEncrypted = true }
+        if let own = settings.guarded { guards.others = await otherNodes(claims.map(\.node), like: own) }
+        try await host.setRules(reachable: appliedPlan?.routes.map(\.destination) ?? [], guards: guards)
+    }
+
+    /// Where the other nodes have their APIs and their gossip.
+    ///
+    /// - Parameters:
+    ///   - stored: Nodes that count also while gossip does not know them, as after a start.
+    ///   - own: Its ports are taken for theirs then.
+    private func otherNodes(_ stored: [String], like own: GuardedHost) async -> [GuardedHost] {
+        let members = await gossip.members()
+        let absent = Set(stored).subtracting(members.map(\.name)).compactMap { store.network(of: $0) }.map {
+            GuardedHost(address: $0.address, apiPort: own.apiPort, gossipPort: own.gossipPort)
+        }
+        let present = members.flatMap { member -> [GuardedHost] in
+            guard !member.isSelf, let gossip = HostPort(member.address), let address = IPv4Address(gossip.host) else {
+                return []
+            }
+            let api = HostPort(NodeAnnouncement(metadata: member.metadata).address)
+            return [address, api.flatMap { IPv4Address($0.host) } ?? address].map {
+                GuardedHost(
+                    address: $0,
+                    apiPort: UInt16(clamping: api?.port ?? gossip.port),
+                    gossipPort: UInt16(clamping: gossip.port)
+                )
+            }
+        }
+        return Set(present + absent).sorted {
+            ($0.address, $0.apiPort, $0.gossipPort) < ($1.address, $1.apiPort, $1.gossipPort)
+        }
+    }
+}

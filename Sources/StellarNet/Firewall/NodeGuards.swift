@@ -1,0 +1,77 @@
+package import StellarCore
+
+/// What the firewall refuses, so that containers stay out of the daemons, and strangers out of the overlay.
+///
+/// Containers cannot use the API and the gossip of nodes, of this host and of others. Those of other nodes reach this host at its
+/// gateway's address, too:
+///
+///     -A INPUT -i stellar0 -j STELLAR-stellar0-own
+///     -A INPUT -s 172.16.4.0/22 -j STELLAR-stellar0-own
+///     -A STELLAR-stellar0-own -p tcp -m tcp --dport 9000 -j REJECT --reject-with tcp-reset
+///     -A FORWARD -i stellar0 -m conntrack --ctstate NEW -j STELLAR-stellar0-api
+///     -A STELLAR-stellar0-api -d 10.0.0.2/32 -p tcp -m tcp --dport 9000 -j REJECT --reject-with tcp-reset
+///
+/// With an encrypted overlay, table `mangle` drops what a neighbour sends in clear in the name of a container:
+///
+///     -A PREROUTING -j STELLAR-stellar0-wg
+///     -A STELLAR-stellar0-wg -i wg-+ -j RETURN
+///     -A STELLAR-stellar0-wg -s 172.16.0.0/21 -j DROP
+package struct NodeGuards: Sendable, Hashable {
+    /// The ports of this host that containers may not use; nil allows all.
+    package var own: GuardedHost?
+    /// Those of the other nodes.
+    package var others: [GuardedHost]
+    /// The subnets of the other nodes, whether routes lead there or not.
+    package var otherSubnets: [IPv4Subnet]
+    /// The networks of this host in the cluster's network. Another node may have claimed one, and hosts there are no containers.
+    package var foreign: [ForeignNetwork]
+    /// Whether packets of other nodes' containers come through WireGuard alone.
+    package var isEncrypted: Bool
+
+    package init(
+        own: GuardedHost? = nil,
+        others: [GuardedHost] = [],
+        otherSubnets: [IPv4Subnet] = [],
+        foreign: [ForeignNetwork] = [],
+        isEncrypted: Bool = false
+    ) {
+        (self.own, self.others, self.otherSubnets) = (own, others, otherSubnets)
+        (self.foreign, self.isEncrypted) = (foreign, isEncrypted)
+    }
+}
+
+/// Each jump is first in its chain: a rule of the host that accepts a port would come before it otherwise.
+extension NodeFirewall {
+    private var exceptions: [String] {
+        guards.foreign.filter { network in guards.otherSubnets.contains { $0.overlaps(network.subnet) } }.map {
+            "-s \($0.subnet) -i \($0.link) -j RETURN"
+        }
+    }
+
+    var portGuards: [FirewallChain] {
+        let sources = ["-i \(bridge)"] + IPv4Subnet.merged(guards.otherSubnets).map { "-s \($0)" }
+        return [
+            FirewallChain(
+                name: "\(chain)-own",
+                rules: guards.own.map { exceptions + $0.rules("") } ?? [],
+                jumps: sources.map { .init(builtin: "INPUT", condition: $0, position: 1) }
+            ),
+            FirewallChain(
+                name: "\(chain)-api",
+                rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") },
+                jumps: [.init(builtin: "FORWARD", condition: "-i \(bridge) -m conntrack --ctstate NEW", position: 1)]
+            ),
+        ]
+    }
+
+    var sourceGuard: FirewallChain {
+        // Another daemon of this host has a tunnel of its own.
+        let trusted = ["wg-+", bridge, "lo"].map { "-i \($0) -j RETURN" } + exceptions
+        let forged = IPv4Subnet.merged(guards.otherSubnets + [subnet]).map { "-s \($0) -j DROP" }
+        return FirewallChain(
+            name: "\(chain)-wg",
+            rules: guards.isEncrypted ? trusted + forged : [],
+            jumps: [.init(builtin: "PREROUTING", position: 1)]
+        )
+    }
+}
