@@ -36,12 +36,16 @@ extension ContainerRuntime {
         }
     }
 
-    /// Makes the name of an image with a digest point to that image, where another name of this node does.
+    /// Makes the name of an image with a digest point to that image, where another name of its repository does. The image of
+    /// another repository would become the newest one of the name's tag, for all apps.
     ///
     /// - Returns: nil if no name does.
     func adoptImage(_ reference: ImageReference) async throws -> ContainerdImagesImage? {
+        func isOfRepository(_ image: ContainerdImagesImage) -> Bool {
+            ImageReference(image.name).map { ($0.domain, $0.path) == (reference.domain, reference.path) } ?? false
+        }
         guard let digest = reference.digest,
-            let same = try await imageRecords().first(where: { $0.target.digest == digest }),
+            let same = try await imageRecords().first(where: { $0.target.digest == digest && isOfRepository($0) }),
             let target = Descriptor(same.target)
         else { return nil }
         return try await record(reference.description, target: target)

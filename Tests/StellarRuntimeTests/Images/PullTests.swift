@@ -494,6 +494,11 @@ struct PullTests {
             #expect(try await runtime.hasImage("\(name)@\(second)")?.digest == second)
             #expect(try await runtime.hasImage("\(name)@\(first)")?.digest == first)
             #expect(try await runtime.localDigest(name) == second)
+            // No app file makes it the image of another repository, which other apps would get by its tag.
+            let other = name.replacing("/app", with: "/other")
+            #expect(try await runtime.hasImage("\(other)@\(second)") == nil)
+            await #expect(throws: RPCError.self) { try await runtime.pull("\(other)@\(second)") }
+            #expect(try await runtime.localDigest(other) == nil)
             try await runtime.deleteImage(name)
             #expect(try await runtime.images().isEmpty)
             await #expect(throws: RPCError.self) { try await runtime.deleteImage(name) }
