@@ -81,6 +81,41 @@ struct VolumeTests {
         }
     }
 
+    /// Who has the whole volume can put a link to `/` in the place of a folder, between our check and the mount.
+    @Test func noCommandGetsAFolderThatAnotherContainerCanReplace() async throws {
+        try await StellarHost.with { host in
+            let image = try await host.push("busybox", .busybox())
+            func file(_ volume: String) throws -> String {
+                // It ignores the stop signal, and ends when it gets a file.
+                let command = "mkdir /data/part; until [ -e /end ]; do sleep 0.1; done"
+                let text = #"""
+                    {"name": "shop", "services": [{"name": "main", "image": "\#(image)", "stop_grace_period": "2m",
+                        "update": {"min_healthy_time": "100ms"}, "volumes": [\#(volume)],
+                        "process": {"args": ["sh", "-c", "\#(command)"]}}]}
+                    """#
+                return try host.file("shop.json", text)
+            }
+            try await host.sctl("apps", "create", "-f", file(#""data:/data""#))
+            try await host.sctl("run", "shop.main", "--", "touch", "/data/part/file")
+            let part = try file(#"{"name": "data", "destination": "/data", "subpath": "part"}"#)
+            let deploy = try BackgroundProcess(
+                BuiltProduct.path("sctl"),
+                ["--addr", host.address, "apps", "create", "-f", part],
+                log: "\(part).log"
+            )
+            defer { deploy.kill() }
+            let refusal = try await eventually("a command is refused", within: .seconds(60)) {
+                let result = try await host.run("run", "shop.main", "--", "true")
+                return result.errors.contains("another subpath") ? result.errors : nil
+            }
+            #expect(refusal.contains("shop.main.0"))
+            _ = try await host.run("exec", "shop.main.0", "--", "touch", "/end")
+            try await eventually("a command gets the folder") {
+                try await host.run("run", "shop.main", "--", "ls", "/data").output.hasPrefix("file\n") ? true : nil
+            }
+        }
+    }
+
     /// Without a word about volumes in the app file, as most people begin.
     @Test func aVolumeOfTheImageSurvivesANewForm() async throws {
         try await StellarHost.with { host in

@@ -118,11 +118,11 @@ enum PathRule {
 
     /// What is wrong with a path; nil if it is absolute, not too long and without `..`.
     static func problem(with path: String) -> String? {
-        if !path.hasPrefix("/") { return "\(quoted(path)) is not an absolute path; begin it with \"/\"" }
+        if !path.isAbsolutePath { return "\(quoted(path)) is not an absolute path; begin it with \"/\"" }
         if path.utf8.count > maximumLength {
             return "\(quoted(path)) has \(path.utf8.count) bytes; the limit is \(maximumLength)"
         }
-        if path.split(separator: "/").contains("..") {
+        if path.pathParts.contains("..") {
             return "\(quoted(path)) contains \"..\"; write the path without it"
         }
         return nil
@@ -130,6 +130,6 @@ enum PathRule {
 
     /// The path without repeated slashes, final slashes and `.`.
     static func normal(_ path: String) -> String {
-        "/" + path.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
+        "/" + path.pathParts.joined(separator: "/")
     }
 }

@@ -167,7 +167,7 @@ extension AppDecoder {
     /// The name of a runtime or the path of its binary; nil if it is missing or empty, as in messages of the API.
     private mutating func runtime(_ fields: DocumentReader.Fields) -> String? {
         let what = "a runtime such as \"\(Service.defaultRuntime)\""
-        if let text = reader.string(fields, "runtime"), text.hasPrefix("/") {
+        if let text = reader.string(fields, "runtime"), text.isAbsolutePath {
             if let problem = PathRule.problem(with: text) {
                 reader.report(fields.path("runtime"), at: fields.offset("runtime"), problem)
                 return nil

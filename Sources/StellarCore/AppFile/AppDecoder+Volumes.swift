@@ -36,8 +36,8 @@ extension AppDecoder {
         var volume = Volume(name: name, destination: destination)
         volume.readOnly = reader.bool(fields, "read_only") ?? false
         guard let subpath = reader.string(fields, "subpath"), !subpath.isEmpty else { return volume }
-        volume.subpath = subpath.split(separator: "/").filter { $0 != "." }.joined(separator: "/")
-        if subpath.hasPrefix("/") || PathRule.problem(with: "/" + subpath) != nil {
+        volume.subpath = subpath.pathParts.joined(separator: "/")
+        if subpath.isAbsolutePath || PathRule.problem(with: "/" + subpath) != nil {
             let message = "\(quoted(subpath)) is no relative path inside the volume; write it as \"mysql/data\""
             reader.report(fields.path("subpath"), at: fields.offset("subpath"), message)
         }
@@ -71,8 +71,6 @@ extension Volume {
     /// Whether one of the two folders of a volume is in the other: a program with the outer one could put a link in the place of the
     /// inner one, and would get a folder of the node with the next start.
     fileprivate func contains(_ other: Volume) -> Bool {
-        guard subpath != other.subpath else { return false }
-        let (own, others) = (subpath.isEmpty ? "" : subpath + "/", other.subpath.isEmpty ? "" : other.subpath + "/")
-        return own.hasPrefix(others) || others.hasPrefix(own)
+        subpath.isPath(below: other.subpath) || other.subpath.isPath(below: subpath)
     }
 }

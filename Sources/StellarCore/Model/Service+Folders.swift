@@ -10,7 +10,7 @@ extension Service {
     /// Whether both write to the same folder of a node, or one to a folder in the other's.
     package func sharesFolders(with other: Service) -> Bool {
         writableFolders.contains { own in
-            other.writableFolders.contains { own == $0 || own.hasPrefix($0 + "/") || $0.hasPrefix(own + "/") }
+            other.writableFolders.contains { own == $0 || own.isPath(below: $0) || $0.isPath(below: own) }
         }
     }
 }

@@ -98,7 +98,7 @@ extension DaemonConfiguration {
             problems.append("Domain: \"\(domain)\" is not a domain such as apps.example.com")
         }
         // IFNAMSIZ is 16 with the terminating zero (linux/if.h).
-        if bridge.isEmpty || bridge.utf8.count > 15 || bridge.contains("/") || bridge.contains(" ") {
+        if bridge.isEmpty || bridge.utf8.count > 15 || bridge.hasSlash || bridge.contains(" ") {
             problems.append("Bridge: \"\(bridge)\" is not an interface name (1-15 characters, no slash or space)")
         }
         do {

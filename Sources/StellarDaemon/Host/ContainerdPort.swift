@@ -66,7 +66,7 @@ struct ContainerdPort: RuntimePort {
     func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws {
         let name = slot.service.runtime
         // containerd runs it as root, on the host.
-        guard !name.contains("/") || allowedRuntimes.contains(name) else {
+        guard !name.hasSlash || allowedRuntimes.contains(name) else {
             throw Cause(
                 .permissionDenied,
                 "the runtime \(name) is not allowed on this node; name it without a path, or start the daemon with "

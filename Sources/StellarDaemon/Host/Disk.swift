@@ -1,11 +1,12 @@
 import Glibc
+import StellarCore
 import StellarSystem
 
 /// Small blocking file operations, for a thread pool.
 enum Disk {
     static func makeDirectory(_ path: String, mode: mode_t = 0o755) throws(DiskError) {
-        var made = path.hasPrefix("/") ? "" : "."
-        for part in path.split(separator: "/") {
+        var made = path.isAbsolutePath ? "" : "."
+        for part in path.pathParts {
             made += "/\(part)"
             guard mkdir(made, mode) == 0 || errno == EEXIST else { throw failure("make directory", made) }
         }

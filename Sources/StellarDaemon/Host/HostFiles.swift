@@ -45,7 +45,7 @@ struct HostFiles: FilesPort {
 
     func remove(_ id: String) async throws {
         // An id names a directory here; one that could leave it never had one.
-        guard !id.contains("/"), id != ".", id != "..", !id.isEmpty else { return }
+        guard !id.hasSlash, id != ".", id != "..", !id.isEmpty else { return }
         let (directory, ended) = ("\(containers)/\(id)", ended)
         try await NIOThreadPool.singleton.runIfActive {
             EndedLogs(directory: ended).take(id, from: directory)

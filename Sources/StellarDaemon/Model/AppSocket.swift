@@ -28,8 +28,8 @@ extension AppSocket {
 
     /// nil for the path of any other socket.
     init?(path: String) {
-        let folders = path.split(separator: "/").dropLast().suffix(2)
-        guard folders.first == Self.parentName[...], let words = folders.last?.split(separator: "."), words.count == 2,
+        let folders = path.pathParts.dropLast().suffix(2)
+        guard folders.first == Self.parentName, let words = folders.last?.split(separator: "."), words.count == 2,
             let role = Service.APIRole(rawValue: String(words[1]))
         else { return nil }
         self.init(app: String(words[0]), role: role)

@@ -4,12 +4,16 @@ import StellarCore
 /// Containers that no app has. What a crash leaves of them goes at the next start, like everything that belongs to no app.
 extension Reconciler {
     /// - Parameter pulls: called where the image has to be pulled.
-    func make(temporary slot: Slot, _ pulls: @escaping @Sendable () -> Void) async throws {
+    func prepare(temporary slot: Slot, _ pulls: @escaping @Sendable () -> Void) async throws {
         try await recover()
         if try await !runner.hasImage(slot.service) {
             pulls()
             try await runner.ensureImage(slot.service) { _ in }
         }
+    }
+
+    /// After ``prepare(temporary:_:)``.
+    func make(temporary slot: Slot) async throws {
         let id = slot.id.description
         do {
             let address =

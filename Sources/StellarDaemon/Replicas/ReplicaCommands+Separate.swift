@@ -32,14 +32,11 @@ extension ReplicaCommands {
         }
         let id = container.slot.id
         do {
-            try await make(container.slot, responses)
-            // A new form of the service has waited for no command yet (``ContainerRuntime/create(_:)``).
+            try await prepare(container.slot, responses)
             if let replica = ContainerID(start.name), !container.volumes.isEmpty {
-                guard form(of: start.name)?.volumes == container.volumes, !temporary.isChanging(replica),
-                    search.book.current.apps[replica.app]?.isMovingVolumes(of: replica) != true
-                else {
-                    throw ClusterError(.aborted, "\(replica) or its volumes change now; try again in a moment")
-                }
+                try await make(container, beside: replica)
+            } else {
+                try await temporary.make(container.slot)
             }
             try await run(start, id, requests, responses)
             await temporary.remove(id)
@@ -49,12 +46,24 @@ extension ReplicaCommands {
         }
     }
 
-    private func make(_ slot: Slot, _ responses: Responses) async throws {
+    private func make(_ container: Separate, beside replica: ContainerID) async throws {
+        try await temporary.mount(container.volumes, replica) { mounts in
+            var slot = container.slot
+            slot.service.mounts += mounts
+            try await temporary.make(slot)
+        }
+        // Who began to change them meanwhile has not seen this container.
+        guard form(of: replica.description)?.volumes == container.volumes, !temporary.isChanging(replica),
+            search.book.current.apps[replica.app]?.isMovingVolumes(of: replica) != true
+        else { throw ClusterError(.aborted, "\(replica) or its volumes change now; try again in a moment") }
+    }
+
+    private func prepare(_ slot: Slot, _ responses: Responses) async throws {
         let (notices, notice) = AsyncStream.makeStream(of: String.self)
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { for await text in notices { try await responses.send(.with { $0.notice = text }) } }
             defer { notice.finish() }
-            try await temporary.make(slot) { notice.yield("pulling \(slot.service.image)") }
+            try await temporary.prepare(slot) { notice.yield("pulling \(slot.service.image)") }
             notice.finish()
             try await group.waitForAll()
         }
@@ -84,7 +93,7 @@ extension ReplicaCommands {
         } catch {
             throw ClusterError(.invalidArgument, error.description)
         }
-        let name = Name.suggestion(for: image.path.split(separator: "/").last.map(String.init) ?? "")
+        let name = Name.suggestion(for: image.path.pathParts.last ?? "")
         let id = Self.newID("run", name.isEmpty ? "image" : name)
         let service = Service(name: id.service, image: image.description)
         return Separate(slot: Slot(id: id, service: service), node: start.node.isEmpty ? cluster.own.id : start.node)
@@ -114,14 +123,13 @@ extension ReplicaCommands {
         start.name = replica.description
         guard var service = form(of: start.name) else { throw ClusterError(.notFound, "\(start.name) not found") }
         let volumes = service.volumes
-        service.mounts += temporary.volumes(service, replica)
         (service.volumes, service.ports, service.healthCheck, service.hasInit) = ([], [], nil, false)
         let id = Self.newID(replica.app, replica.service)
         return Separate(slot: Slot(id: id, service: service), node: node, volumes: volumes)
     }
 
     /// The service as a replica has it now; during a rollout, that may be the form from before.
-    private func form(of replica: String) -> Service? {
+    func form(of replica: String) -> Service? {
         guard let id = ContainerID(replica), let desired = search.book.current.apps[id.app] else { return nil }
         return desired.placed.service(of: id) ?? desired.pinned.service(named: id.service)
     }

@@ -106,12 +106,13 @@ extension DaemonParts {
         let book = runtime.reconciler.book
         let search = ReplicaSearch(own: operations.own.id, book: book)
         let temporary = TemporaryContainers(
-            make: { [reconciler = runtime.reconciler] in try await reconciler.make(temporary: $0, $1) },
+            prepare: { [reconciler = runtime.reconciler] in try await reconciler.prepare(temporary: $0, $1) },
+            make: { [reconciler = runtime.reconciler] in try await reconciler.make(temporary: $0) },
             remove: { [reconciler = runtime.reconciler] in await reconciler.remove(temporary: $0) },
             address: { [addresses = runtime.reconciler.addresses, own = operations.own.id] in
                 await addresses.address(of: $0.description, node: own)
             },
-            volumes: { [volumes = runtime.volumes] in volumes.mounts(of: $0, $1) },
+            mount: { [volumes = runtime.volumes] in try await volumes.mount($0, of: $1, $2) },
             isChanging: { [volumes = runtime.volumes] in volumes.isChanging($0) }
         )
         return ReplicaService(

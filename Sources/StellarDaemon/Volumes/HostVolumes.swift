@@ -22,6 +22,8 @@ struct HostVolumes: Sendable {
     let work: RecurringWork
     /// Held while the volumes of a replica are changed, or its container is made.
     private let turn = KeyedLock<ContainerID>()
+    /// Held while a container is made that has volumes of a replica: its own, or that of a command beside it.
+    private let mounting = KeyedLock<ContainerID>()
     private let reporting = KeyedLock<Int>()
 
     init(
@@ -92,16 +94,30 @@ struct HostVolumes: Sendable {
 
     /// Makes the container of a replica, while nobody changes its volumes.
     func using(_ replica: ContainerID, _ make: () async throws -> Void) async throws {
-        try await turn.withLock(replica) { try await make() }
+        try await turn.withLock(replica) { try await mounting.withLock(replica) { try await make() } }
         if !replica.isTemporary { await report(usedBy: replica) }
     }
 
     /// Whether someone changes the volumes of a replica now.
     func isChanging(_ replica: ContainerID) -> Bool { turn.isHeld(replica) }
 
-    /// The mounts of a replica's volumes, for another container beside it. Those that it has not used yet are missing.
-    func mounts(of service: Service, _ replica: ContainerID) -> [Mount] {
-        service.volumes.compactMap { folders.mount($0, of: replica) }
+    /// Makes a container beside a replica, while no other one can put a link in the place of a folder that it gets.
+    ///
+    /// - Parameter make: gets the mounts of the volumes, and makes the container with its task. Those that the replica has not
+    ///   used yet are missing.
+    func mount(_ volumes: [Volume], of replica: ContainerID, _ make: ([Mount]) async throws -> Void) async throws {
+        try await mounting.withLock(replica) {
+            // In this order: a container may make a link and end.
+            let others = try await containers()
+            let mounts = volumes.compactMap { folders.mount($0, of: replica) }
+            if let other = others.first(where: { folders.nests($0, with: mounts) }) {
+                throw ClusterError(
+                    .aborted,
+                    "\(other.id) still has a volume of \(replica) with another subpath; try again when it has ended"
+                )
+            }
+            try await make(mounts)
+        }
     }
 
     /// Whether a container has the volume: that of its replica, whatever it does, or that of a command beside it.

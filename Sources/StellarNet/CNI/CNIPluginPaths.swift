@@ -1,3 +1,5 @@
+import StellarCore
+
 /// The directories of plugins, and the remedy for a missing one.
 package enum CNIPluginPaths {
     /// The directories of containerd, of the CNI project's releases, and of Debian.
@@ -8,7 +10,7 @@ package enum CNIPluginPaths {
     /// - Throws: ``NetworkError`` `failedPrecondition` naming the plugin, every directory that was searched, and where to
     ///   get it.
     static func find(_ plugin: String, in directories: [String]) throws(NetworkError) -> String {
-        let isPlainName = !plugin.isEmpty && !plugin.contains("/") && plugin != "." && plugin != ".."
+        let isPlainName = !plugin.isEmpty && !plugin.hasSlash && plugin != "." && plugin != ".."
         if isPlainName {
             for directory in directories where FileSystem.isExecutable("\(directory)/\(plugin)") {
                 return "\(directory)/\(plugin)"

@@ -1,6 +1,7 @@
 import CStellarLinux
 import FoundationEssentials
 import Glibc
+import StellarCore
 import StellarRPC
 
 /// Files of a container's root file system, read from its snapshot's layers without a mount, so that a crash leaves
@@ -92,7 +93,7 @@ struct LayeredRoot {
 
     /// What a path leads to: never a link.
     private func find(_ path: String) -> Entry {
-        var rest = Self.parts(path).reversed() as [String]
+        var rest = path.pathParts.reversed() as [String]
         var links = 0
         // The path from the root to the present folder, each with the layers' folders that merge into it.
         var stack: [(name: String, folders: [String])] = [("", layers)]
@@ -112,8 +113,8 @@ struct LayeredRoot {
             case .link(let target):
                 links += 1
                 guard links <= Self.maximumLinks else { return .absent }
-                if target.hasPrefix("/") { stack.removeSubrange(1...) }
-                rest += Self.parts(target).reversed() as [String]
+                if target.isAbsolutePath { stack.removeSubrange(1...) }
+                rest += target.pathParts.reversed() as [String]
             }
         }
         return stack.last.map { .folder($0.folders) } ?? .absent
@@ -128,6 +129,8 @@ struct LayeredRoot {
 
     /// What a name is in folders of layers that merge, upper ones first.
     func entry(_ name: String, in folders: [String]) -> Entry {
+        // The kernel would read another path: one through a link, or one that ends at the NUL.
+        guard !name.hasSlash, !name.utf8.contains(0) else { return .absent }
         var merged: [String] = []
         for folder in folders {
             let path = "\(folder)/\(name)"
@@ -154,9 +157,5 @@ struct LayeredRoot {
         var value: UInt8 = 0
         let names = ["trusted.overlay.opaque", "user.overlay.opaque"] as [String]
         return names.contains { lgetxattr(path, $0, &value, 1) == 1 && value == UInt8(ascii: "y") }
-    }
-
-    private static func parts(_ path: String) -> [String] {
-        path.split(separator: "/").filter { $0 != "." }.map(String.init)
     }
 }

@@ -34,7 +34,7 @@ package enum BindSources {
     /// put a link in the place of one that was made just now, so those are opened without following links, and what is changed
     /// is what is open.
     private static func makeFolders(of mount: StellarCore.Mount, _ owner: ImageUser) throws(SpecError) {
-        let parts = mount.source.split(separator: "/").map(String.init)
+        let parts = mount.source.pathParts
         var path = ""
         var folder = open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { close(folder) }

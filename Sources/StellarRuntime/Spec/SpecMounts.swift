@@ -12,7 +12,7 @@ enum SpecMounts {
         return (kernel(input) + files(input)).filter { !taken.contains($0.destination) } + own
     }
 
-    private static func depth(_ mount: StellarCore.Mount) -> Int { mount.destination.split(separator: "/").count }
+    private static func depth(_ mount: StellarCore.Mount) -> Int { mount.destination.pathParts.count }
 
     private static func kernel(_ input: SpecInput) -> [OCISpecification.Mount] {
         // A privileged container may change the node's kernel through these.

@@ -1,6 +1,7 @@
 import FoundationEssentials
 import Glibc
 import NIOPosix
+import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
@@ -130,7 +131,7 @@ extension ContainerRuntime {
             throw RPCError(.invalidArgument, "log file \"\(path)\": the path must be absolute, without \"%\"")
         }
         try await NIOThreadPool.singleton.runIfActive {
-            let folder = path.split(separator: "/").dropLast().reduce("") { "\($0)/\($1)" }
+            let folder = path.pathParts.dropLast().reduce("") { "\($0)/\($1)" }
             if !folder.isEmpty, access(folder, F_OK) != 0 {
                 try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
             }

@@ -3,6 +3,7 @@ import FoundationEssentials
 import Glibc
 import Logging
 import NIOPosix
+import StellarCore
 import StellarRPC
 import StellarSystem
 
@@ -42,7 +43,7 @@ struct LeftBundle: Hashable {
     /// - Throws: `RPCError`, failedPrecondition, naming the file that cannot be removed.
     func remove() throws {
         killProcess()
-        let parts = path.split(separator: "/")
+        let parts = path.pathParts
         let hidden = "/" + parts.dropLast().joined(separator: "/") + "/.\(container)"
         for folder in [path, hidden] where access(folder, F_OK) == 0 {
             // A repeated create mounts it more than once.

@@ -2,6 +2,7 @@ import FoundationEssentials
 import Glibc
 import Logging
 import NIOPosix
+import StellarCore
 import StellarRPC
 import StellarSystem
 
@@ -39,14 +40,14 @@ struct ShimProcess: Sendable, Hashable {
 
     /// Parses a command line; nil if it is not that of a shim of this containerd and namespace.
     init?(pid: pid_t, _ arguments: [String], namespace: String, address: String) {
-        guard let name = arguments.first?.split(separator: "/").last, name.hasPrefix(Self.program) else { return nil }
+        guard let name = arguments.first?.pathParts.last, name.hasPrefix(Self.program) else { return nil }
         func value(_ flag: String) -> String? {
             guard let index = arguments.firstIndex(of: flag), index + 1 < arguments.count else { return nil }
             return arguments[index + 1]
         }
         guard value("-namespace") == namespace, value("-address") == address else { return nil }
         // Shims of version 2 name the container; those of version 1 have its id as folder name.
-        guard let container = value("-id") ?? value("-workdir")?.split(separator: "/").last.map(String.init) else {
+        guard let container = value("-id") ?? value("-workdir")?.pathParts.last else {
             return nil
         }
         self.pid = pid

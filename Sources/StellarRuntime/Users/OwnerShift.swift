@@ -1,5 +1,6 @@
 import CStellarLinux
 import Glibc
+import StellarCore
 
 /// Gives files to the users of a ``UserMapping``, or back to those of the node. Blocking, and safe to repeat.
 ///
@@ -27,7 +28,7 @@ struct OwnerShift {
         let shift = OwnerShift(base: mapping.hostID)
         guard mount.type == "overlay" else { return try shift.shift(open(top, O_RDONLY | O_DIRECTORY | O_CLOEXEC), "") }
         // Layers are `…/snapshots/NUMBER/fs`; the whole paths of many would be too long.
-        let parent = "/" + top.split(separator: "/").dropLast(2).joined(separator: "/") + "/"
+        let parent = "/" + top.pathParts.dropLast(2).joined(separator: "/") + "/"
         let folder = CStellar_open_overlay(parent, mount.options.joined(separator: ",").replacing(parent, with: ""))
         guard folder >= 0 else {
             throw SpecError(

@@ -156,7 +156,7 @@ package struct VolumeFolders: Sendable {
     /// in its path.
     package func mount(_ volume: Volume, of replica: ContainerID) -> StellarCore.Mount? {
         var path = path(VolumeID(replica: replica, name: volume.name))
-        for part in [""] + volume.subpath.split(separator: "/").map({ "/\($0)" }) {
+        for part in [""] + volume.subpath.pathParts.map({ "/\($0)" }) {
             path += part
             guard Self.isFolder(path) else { return nil }
         }
@@ -181,8 +181,8 @@ package struct VolumeFolders: Sendable {
     ) throws(SpecError) -> [StellarCore.Mount] {
         let covered = service.mounts.map(\.destination) + service.volumes.map(\.destination)
         let declared = image.volumes.filter { folder in
-            folder.hasPrefix("/") && !folder.split(separator: "/").contains("..") && !Self.parts(folder).isEmpty
-                && !(covered + Self.kernelFolders).contains { Self.parts(folder).starts(with: Self.parts($0)) }
+            folder.isAbsolutePath && !folder.pathParts.contains("..") && !folder.pathParts.isEmpty
+                && !(covered + Self.kernelFolders).contains { folder.pathParts.starts(with: $0.pathParts) }
         }
         guard declared.count <= Self.maximumImageVolumes else {
             throw SpecError(
@@ -217,8 +217,6 @@ package struct VolumeFolders: Sendable {
         }
         return mounts
     }
-
-    private static func parts(_ path: String) -> [Substring] { path.split(separator: "/").filter { $0 != "." } }
 
     /// The image's own volume had the data until the app file gave it a name. Both names lead to it, as a rollout may go back.
     private func takeOver(_ old: VolumeID, as new: VolumeID) throws(SpecError) {
@@ -257,7 +255,7 @@ package struct VolumeFolders: Sendable {
         var path = path(id)
         var folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { close(folder) }
-        for part in subpath.split(separator: "/").map(String.init) {
+        for part in subpath.pathParts {
             path += "/\(part)"
             let isNew = mkdirat(folder, part, 0o755) == 0
             let next = openat(folder, part, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)

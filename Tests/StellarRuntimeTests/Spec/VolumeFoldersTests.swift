@@ -97,6 +97,25 @@ struct VolumeFoldersTests {
         }
     }
 
+    /// For Swift's strings, each of these and the slash beside it are one character.
+    @Test(arguments: [("\u{600}", "host"), ("link", "\u{301}host")])
+    func noCharacterHidesASlash(link: String, target: String) async throws {
+        try await with { root, folders, folder in
+            try #require(mkdir("\(folder)/\(target)", 0o755) == 0)
+            try TemporaryDirectory.write("key".utf8, to: "\(folder)/\(target)/secret")
+            _ = try mounts(folders, root, [Volume(name: "x", destination: "/x")])
+            for place in ["volumes/shop.db.0.x", "lower"] { symlink(folder, "\(folder)/\(place)/\(link)") }
+            let volume = Volume(name: "x", destination: "/x", subpath: "\(link)/\(target)")
+            #expect(throws: SpecError.self) { try mounts(folders, root, [volume]) }
+            #expect(folders.mount(volume, of: replica) == nil)
+            // An image has the node's folder copied into its volume.
+            let declared = try #require(try mounts(folders, root, [], declared: ["/\(link)/\(target)"]).first)
+            #expect(try VolumeFolders.names(in: declared.source).isEmpty)
+            // For the kernel, a name ends with a NUL.
+            #expect(root.folders("/..\0") == nil)
+        }
+    }
+
     @Test func foldersThatTheImageDeclaresAreVolumesUnlessCovered() async throws {
         try await with { root, folders, _ in
             let declared = ["/data/", "/covered/sub", "/", "/proc/x", "/../etc", "relative", "/x"]

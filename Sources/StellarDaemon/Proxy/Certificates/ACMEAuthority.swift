@@ -31,7 +31,7 @@ struct ACMEAuthority: Sendable, Hashable {
     var folder: String {
         let url = directory.isEmpty ? "https://acme-v02.api.letsencrypt.org/directory" : directory
         let place = url[(url.firstRange(of: "://")?.upperBound ?? url.startIndex)...].prefix { !"?#".contains($0) }
-        return place.split(separator: "/").joined(separator: "-").replacing(":", with: "-").lowercased()
+        return place.pathParts.joined(separator: "-").replacing(":", with: "-").lowercased()
     }
 
     /// The same for people: without the key of the account.

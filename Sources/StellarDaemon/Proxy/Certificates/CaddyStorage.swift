@@ -1,4 +1,5 @@
 import Glibc
+import StellarCore
 import StellarSystem
 
 /// The folder in which Caddy keeps certificates, keys and accounts.
@@ -62,7 +63,7 @@ struct CaddyStorage: Sendable {
         var texts: [String: String] = [:]
         for file in files {
             guard let text = ProcFile.read("\(directory)/\(file)", limit: Self.maximumBytes) else { return nil }
-            texts[String(file.split(separator: "/").last ?? "")] = text
+            texts[file.pathParts.last ?? ""] = text
         }
         return SharedFiles(written: written, texts: texts)
     }
@@ -70,8 +71,8 @@ struct CaddyStorage: Sendable {
     /// Replaces the files of a place. Caddy finds the old ones or the new ones.
     func write(_ files: SharedFiles, to place: SharedPlace) throws {
         guard files.texts.keys.allSatisfy(SharedPlace.isName) else { return }
-        let parent = "\(directory)/" + place.path.split(separator: "/").dropLast().joined(separator: "/")
-        let name = place.path.split(separator: "/").last ?? ""
+        let parent = "\(directory)/" + place.path.pathParts.dropLast().joined(separator: "/")
+        let name = place.path.pathParts.last ?? ""
         // A hidden folder is no place.
         let (new, old) = ("\(parent)/.new", "\(parent)/.old")
         try Disk.makeDirectory(parent, mode: 0o700)

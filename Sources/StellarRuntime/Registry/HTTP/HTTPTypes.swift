@@ -100,7 +100,7 @@ package struct HTTPHead: Sendable, Hashable {
     /// The bytes `first…last/total` that a 206 response holds (RFC 9110, section 14.4).
     package var contentRange: (first: Int64, total: Int64?)? {
         guard let value = self["Content-Range"], value.hasPrefix("bytes ") else { return nil }
-        let parts = value.dropFirst(6).split(separator: "/")
+        let parts = value.dropFirst(6).split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count == 2, let first = parts[0].split(separator: "-").first.flatMap({ Int64($0) }) else {
             return nil
         }
