@@ -76,6 +76,21 @@ struct PortTableTests {
         #expect(PortTable.objection(to: try app("a", ["80:80/udp"]).app, among: [host], front: [80, 443]) == nil)
     }
 
+    /// The older one would get the connections of the other.
+    @Test func twoAppsDoNotShareAPortByAnInterfaceAndASubnet() throws {
+        let (thief, victim) = (try app("a", ["eth0:5432:5432"]), try app("b", ["10.0.0.0/8:5432:5432"]))
+        #expect(PortTable.objection(to: thief.app, among: [victim], front: [])?.contains("b.web") == true)
+    }
+
+    /// Also while no proxy runs: the next one would send its queries to the app.
+    @Test(arguments: ["127.0.0.1:920-980:920-980/udp", "980:80", "900-920:900-920"])
+    func noAppHasThePortsBetweenThePartsOfTheProxy(port: String) throws {
+        let thief = try app("a", [port])
+        #expect(PortTable.objection(to: thief.app, among: [], front: [])?.contains("920 to 980") == true)
+        // An earlier version has accepted it.
+        #expect(PortTable([thief]).entries.isEmpty && PortTable([thief]).refused.map(\.holder) == ["the proxy"])
+    }
+
     @Test func duringARolloutOldReplicasKeepTheirPort() throws {
         var changing = try app("a", ["80:9090"])
         let old = try app("a", ["80:8080"])

@@ -53,6 +53,14 @@ public struct PublishedPort: Sendable, Hashable {
     package func overlaps(_ other: PublishedPort) -> Bool {
         transport == other.transport && ports.overlaps(other.ports) && place.overlaps(other.place)
     }
+
+    /// Whether the two can take the same packets on some node: an interface may have addresses of any subnet.
+    package func mayOverlap(_ other: PublishedPort) -> Bool {
+        switch (place, other.place) {
+        case (.interface, .subnet), (.subnet, .interface): transport == other.transport && ports.overlaps(other.ports)
+        default: overlaps(other)
+        }
+    }
 }
 
 extension PublishedPort.Place {

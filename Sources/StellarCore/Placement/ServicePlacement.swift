@@ -152,7 +152,7 @@ struct ServicePlacement {
     private func takenPort(on node: String) -> PlacementInput.TakenPort? {
         guard !service.ports.isEmpty, let taken = input.takenPorts[node] else { return nil }
         let own = service.ports.filter { service.mode(of: $0) == .host }
-        return taken.first { other in own.contains { $0.overlaps(other.port) } }
+        return taken.first { other in own.contains { $0.mayOverlap(other.port) } }
     }
 
     private func hasRoom(_ node: Node) -> Bool {

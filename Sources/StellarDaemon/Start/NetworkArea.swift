@@ -9,10 +9,16 @@ struct NetworkArea: Sendable {
     var nameserver: NodeNameserver
     var nodeNetwork: NodeNetwork
     var files: HostFiles
+    /// Those of API, gossip and overlay. The overlay's belongs to no process, and is open only beside other nodes.
+    var ownPorts: [(transport: PublishedPort.Transport, number: Int)]
 
     /// The program of this host that has a port.
     var portHolder: @Sendable (PublishedPort) -> String? {
-        { [network] in PortHolder.of($0, gateway: network.subnet?.gateway)?.description }
+        { [network, ownPorts] port in
+            if let holder = PortHolder.of(port, gateway: network.subnet?.gateway) { return holder.description }
+            let isOwn = ownPorts.contains { $0 == port.transport && port.ports.contains(UInt16(clamping: $1)) }
+            return isOwn ? "stellar" : nil
+        }
     }
 
     /// Nothing of the host is changed before ``prepare(_:)``.
@@ -37,7 +43,27 @@ struct NetworkArea: Sendable {
         await disk.addresses.beforeAllocating { try await nodeNetwork.confirmedSubnet() }
         context.problems.register(.containers) { [network.problem, nameserver.problem].compactMap { $0 } }
         context.problems.register(.node) { await nodeNetwork.problems() }
-        return NetworkArea(network: network, nameserver: nameserver, nodeNetwork: nodeNetwork, files: files)
+        return NetworkArea(
+            network: network,
+            nameserver: nameserver,
+            nodeNetwork: nodeNetwork,
+            files: files,
+            ownPorts: ownPorts(context.configuration)
+        )
+    }
+
+    private static func ownPorts(_ configuration: DaemonConfiguration) -> [(PublishedPort.Transport, Int)] {
+        let (api, gossip) = (HostPort(configuration.grpcAddress), HostPort(configuration.clusterAddress))
+        let overlay: Int? =
+            switch configuration.overlay {
+            case .routes: nil
+            case .vxlan: configuration.vxlanPort
+            case .wireguard: configuration.wireguardPort
+            }
+        let ports: [(PublishedPort.Transport, Int?)] = [
+            (.tcp, api?.port), (.tcp, gossip?.port), (.udp, gossip?.port), (.udp, overlay),
+        ]
+        return ports.compactMap { transport, number in number.map { (transport, $0) } }
     }
 
     private static func settings(_ configuration: DaemonConfiguration) throws -> NodeNetwork.Settings {

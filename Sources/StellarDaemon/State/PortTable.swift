@@ -14,22 +14,31 @@ struct PortTable: Sendable {
         /// Where replicas of a former form listen, by their numbers.
         var formerPorts: [Int: UInt16] = [:]
 
+        /// Whether it would get what the parts of the proxy send to each other: then it could lead Caddy anywhere.
+        var isReserved: Bool { port.ports.overlaps(PortTable.reserved) }
+
         /// Whether the two need one port on one node.
         func collides(with other: Entry) -> Bool {
-            port.overlaps(other.port) && (mode == .mesh || other.mode == .mesh || !nodes.isDisjoint(with: other.nodes))
+            port.mayOverlap(other.port)
+                && (mode == .mesh || other.mode == .mesh || !nodes.isDisjoint(with: other.nodes))
         }
     }
 
+    /// The ports that the parts of the proxy use among themselves. Only root can open them, and few services have one.
+    static let reserved: ClosedRange<UInt16> = 920...980
+
     /// Those of older apps first.
     private(set) var entries: [Entry] = []
-    /// Ports that an older app has: the two were created on both sides of a split.
+    /// Ports that the proxy has, or an older app: the two were created on both sides of a split.
     private(set) var refused: [(entry: Entry, holder: String)] = []
 
     init(_ apps: some Collection<DesiredApp>) {
         let publishing = apps.filter { $0.app.services.contains { !$0.ports.isEmpty } }
         for desired in publishing.sorted(by: DesiredApp.isOlder) {
             for entry in Self.entries(desired.services, of: desired) {
-                if let holder = entries.first(where: { $0.app != entry.app && $0.collides(with: entry) }) {
+                if entry.isReserved {
+                    refused.append((entry, "the proxy"))
+                } else if let holder = entries.first(where: { $0.app != entry.app && $0.collides(with: entry) }) {
                     refused.append((entry, holder.service))
                 } else {
                     entries.append(entry)
@@ -101,6 +110,10 @@ extension PortTable {
         let others = PortTable(apps.filter { $0.app.name != app.name }).entries
         let own = entries(app.services, of: DesiredApp(app: app, assignment: Assignment(), createdAt: 0))
         for entry in own {
+            guard !entry.isReserved else {
+                return "port \(entry.port) of \(entry.service): the ports \(reserved.lowerBound) to "
+                    + "\(reserved.upperBound) are the proxy's; use another one"
+            }
             // It has no nodes yet, so only ports of mode mesh collide.
             for other in others where entry.collides(with: other) {
                 return "port \(entry.port) of \(entry.service) is published by \(other.service); use another one"
