@@ -299,17 +299,19 @@ actor NodeProxy {
 
     /// Starts what does not run; ends both when no app needs them.
     private func keepRunning() async {
+        guard !isStarting else { return }
         guard !routes.routes.isEmpty else {
             if !isStopped { parts.stop() }
             (isStopped, files, loaded, refused, status) = (true, ProxyFiles(parts: parts), nil, nil, .unused)
             return
         }
         isStopped = false
-        guard !isStarting else { return }
-        if let former = parts.outdatedNames() { await replaceNames(former) }
+        parts.retireOutdatedNames()
         let (names, caddy) = (parts.running(.names), parts.running(.caddy))
         if names != nil, let caddy {
             if status != .running(pid: caddy.pid) { await adopt(caddy) }
+            // Caddy responds with 503 while it has no nameserver, and its former configuration may have another port.
+            if let former = parts.running(.formerNames), (try? hasConfiguration()) == true { former.signal(SIGTERM) }
             return
         }
         guard ContinuousClock.now >= nextStart else { return }
@@ -322,25 +324,9 @@ actor NodeProxy {
         }
     }
 
-    /// Caddy responds with 503 while it has no nameserver. So the former one ends when Caddy asks the new one.
-    private func replaceNames(_ former: DetachedProcess) async {
-        isStarting = true
-        defer { isStarting = false }
-        // The program may be missing for a moment, while somebody installs it.
-        guard (try? await parts.startNames()) != nil else { return }
-        // A new one that has ended could not share the port. It starts again when that is free.
-        if parts.running(.names) != nil, let caddy = parts.running(.caddy), status != .running(pid: caddy.pid) {
-            await adopt(caddy)
-            // Caddy's former configuration may have the former port.
-            guard refused == nil else { return }
-        }
-        former.signal(SIGTERM)
-    }
-
     /// Caddy runs: from an earlier daemon, or since a moment ago.
     private func adopt(_ caddy: DetachedProcess) async {
-        let configuration = try? configuration()
-        let isCurrent = configuration.map { $0.text == ProcFile.read(parts.configurationFile) } ?? true
+        let isCurrent = (try? hasConfiguration()) ?? true
         status = .running(pid: caddy.pid)
         delay = Self.delays.first
         logger.info("the proxy runs", metadata: ["pid": "\(caddy.pid)"])
@@ -349,6 +335,11 @@ actor NodeProxy {
         // Unknown routes of an earlier daemon: their files stay until it has ours.
         loaded = isCurrent ? checked.apps(routes) : .init()
         if !isCurrent { await loadIfNew(always: true) }
+    }
+
+    /// Whether Caddy has the configuration that it should have.
+    private func hasConfiguration() throws -> Bool {
+        try configuration().text == ProcFile.read(parts.configurationFile)
     }
 
     private func start(hasNames: Bool, hasCaddy: Bool) async throws {
@@ -360,7 +351,10 @@ actor NodeProxy {
         await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
         let configuration = try configuration()
         if !hasNames { try await parts.startNames() }
-        guard !hasCaddy else { return }
+        if hasCaddy {
+            if let process = parts.running(.caddy), status != .running(pid: process.pid) { await adopt(process) }
+            return
+        }
         for (port, flag) in [(settings.httpPort, "--proxy-http-port"), (settings.httpsPort, "--proxy-https-port")] {
             guard let holder = PortHolder.ofTCP(port: port) else { continue }
             throw DiskError(
@@ -416,7 +410,12 @@ actor NodeProxy {
         await turn.withUncancelledLock(0) {
             let wanted = self.checked.apps(self.routes)
             if let refused = self.refused, refused.apps == wanted, refused.next > .now { return }
-            guard always || self.loaded != wanted else { return }
+            // Caddy may have refused something else than what apps have in it, such as the ports after an upgrade.
+            let isBehind = self.refused != nil && (try? self.hasConfiguration()) != true
+            guard always || isBehind || self.loaded != wanted else {
+                self.refused = nil
+                return
+            }
             do {
                 try await self.loadInTurn()
             } catch {

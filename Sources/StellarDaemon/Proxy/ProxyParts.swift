@@ -16,6 +16,8 @@ struct ProxyParts: Sendable {
 
     /// A process of the proxy.
     enum Part: String, Sendable, CaseIterable {
+        /// The nameserver from before an upgrade, until Caddy asks the new one.
+        case formerNames = "former-names"
         case names, caddy
     }
 
@@ -44,15 +46,16 @@ struct ProxyParts: Sendable {
         return process
     }
 
-    /// The nameserver, if it is another program than ours, or has other ports. After an upgrade it may not understand the new
-    /// configuration.
-    func outdatedNames() -> DetachedProcess? {
+    /// Makes the nameserver the former one, if it is another program than ours or has other ports. After an upgrade it may not
+    /// understand the new configuration.
+    func retireOutdatedNames() {
         // A process that starts or ends has no command line.
         guard let process = running(.names), let command = ProcFile.commandLine(of: process.pid), !command.isEmpty,
-            let arguments = try? namesArguments()
-        else { return nil }
-        let isReplaced = Disk.isReplaced(Disk.linkTarget("/proc/\(process.pid)/exe"))
-        return isReplaced || command != [ownProgram] + arguments ? process : nil
+            let arguments = try? namesArguments(),
+            command != [ownProgram] + arguments || Disk.isReplaced(Disk.linkTarget("/proc/\(process.pid)/exe"))
+        else { return }
+        running(.formerNames)?.signal(SIGTERM)
+        rename(file(of: .names), file(of: .formerNames))
     }
 
     private func namesArguments() throws -> [String] {
@@ -70,12 +73,18 @@ struct ProxyParts: Sendable {
         try start(.names, program: ownProgram, try namesArguments())
         let end = ContinuousClock.now + Self.namesLimit
         while lastWords(.names) != ProxyNamesProcess.ready, running(.names) != nil, ContinuousClock.now < end {
-            try await Task.sleep(for: .milliseconds(5))
+            try await Task.sleep(for: Self.namesInterval)
         }
+        // Some versions do not share their port.
+        guard running(.names) == nil, let former = running(.formerNames) else { return }
+        former.signal(SIGTERM)
+        while former.isRunning, ContinuousClock.now < end { try await Task.sleep(for: Self.namesInterval) }
+        try start(.names, program: ownProgram, try namesArguments())
     }
 
     /// It needs some milliseconds on an idle host.
     private static let namesLimit = Duration.seconds(5)
+    private static let namesInterval = Duration.milliseconds(5)
 
     /// - Throws: `DetachedProcess.Failure`, ``DiskError``.
     func start(_ part: Part, program: String, _ arguments: [String]) throws {
@@ -89,7 +98,7 @@ struct ProxyParts: Sendable {
         try Disk.replace(file(of: part), with: process.description)
     }
 
-    /// Ends both, and removes what they used but the certificates. Caddy ends the requests under way first.
+    /// Ends all, and removes what they used but the certificates. Caddy ends the requests under way first.
     func stop() {
         for part in Part.allCases.reversed() {
             running(part)?.signal(SIGTERM)
@@ -122,8 +131,7 @@ struct ProxyParts: Sendable {
     }
 
     /// Only root can open these. Another user could take the port of a part that restarts, and lead Caddy's requests anywhere.
-    /// Few services have one of them.
-    private static let privilegedPorts: ClosedRange<UInt16> = 920...980
+    private static let privilegedPorts = PortTable.reserved
 
     /// A port that is free on all these addresses 127.0.0.N.
     private static func freePort(_ type: __socket_type, hosts: [UInt8]) -> UInt16? {
