@@ -185,8 +185,53 @@ struct AccessAttackTests {
                 try await second.run("cluster", "access", "revoke", "eve").status == 0 ? true : nil
             }
             _ = try await eventually("the call ends") { open.status }
+            #expect(try String(contentsOfFile: open.log, encoding: .utf8).contains("your access has ended"))
             #expect(try await sctl(on: laptop, "cluster", "nodes").status == Self.refused)
             #expect(try await sctl(on: laptop, "login", grant()).status == 0)
+        }
+    }
+
+    @Test func theTokensOfARevokedAdminEndWithIt() async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.start()
+            let login = try await node.sctl("cluster", "access", "grant", "eve", "--role", "admin")
+            #expect(try await sctl(on: laptop, "login", laptop.file("eve", login)).status == 0)
+            #expect(try await sctl(on: laptop, "cluster", "token", "create").status == 0)
+            try await node.sctl("cluster", "token", "create")
+            try await node.sctl("cluster", "access", "revoke", "eve")
+            let tokens = try await node.sctl("cluster", "token", "list")
+            #expect(tokens.contains("root") && !tokens.contains("eve"), "\(tokens)")
+        }
+    }
+
+    /// A thief has a node's certificate and an open connection, on which it could fetch the new gossip key.
+    @Test func aRotationLeavesAThiefNoGossipKey() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (first, second, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            second.flags = ["--peer", first.address]
+            for node in [first, second] { try await node.start() }
+            // A key that the node which leads the change does not have.
+            await first.stop()
+            _ = try await second.run("cluster", "keys", "add", String(repeating: "ab", count: 16))
+            #expect(try await second.run("cluster", "keys", "list").output.split(separator: "\n").count == 3)
+            try await first.start()
+            for node in [first, second] { try await node.sees([(first, "alive"), (second, "alive")]) }
+
+            let pki = "\(second.dataDirectory)/pki"
+            let stolen = ["--skip-verify", "--cert", "\(pki)/node.pem", "--key", "\(pki)/node.key"]
+            let command = [laptop.wrapper[1], BuiltProduct.path("sctl"), "--addr", "\(first.address):9000"] + stolen
+            let open = try BackgroundProcess("nsenter", command + ["events", "-f"], log: "\(laptop.directory)/events")
+            defer { open.kill() }
+            func saw(_ call: String) throws -> Bool {
+                try String(contentsOfFile: open.log, encoding: .utf8).contains(call)
+            }
+            try await first.sctl("cluster", "token", "create")
+            try await eventually("the call is open") { try saw("Access/CreateToken") ? true : nil }
+            try await first.sctl("cluster", "rotate")
+            _ = try await eventually("the call ends") { open.status }
+            #expect(try !saw("Access/ChangeAuthority"))
+            #expect(try await first.sctl("cluster", "keys", "list").split(separator: "\n").count == 2)
         }
     }
 

@@ -90,12 +90,15 @@ struct ClusterNetworkTests {
     @Test(arguments: [[], ["--insecure"]]) func containersCannotReachTheDaemons(flags: [String]) async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
-            try await cluster.form(flags)
+            // At all their addresses, of which the gateway's is one.
+            try await cluster.form(flags + ["--agent-addr", "0.0.0.0", "--overlay", "vxlan"])
             try await cluster.haveRoutes()
             try await cluster.nodes[0].create("probe", image, replicas: 1)
             let own = try await cluster.runs("probe", 1)[0].node
             let other = try #require(cluster.nodes.first { $0 !== own })
-            let ports = [own, other].flatMap { ["\($0.address) 9000", "\($0.address) 7946"] }
+            let bridge = try await other.inside("ip", "-4", "-brief", "address", "show", "stellar0").output
+            let gateway = try #require(bridge.split(separator: " ").dropFirst(2).first?.prefix { $0 != "/" })
+            let ports = [own, other].flatMap { ["\($0.address) 9000", "\($0.address) 7946"] } + ["\(gateway) 9000"]
             /// Which of the ports the container can connect to.
             func reached() async throws -> [String] {
                 // busybox: 1 is a refused connection.
@@ -112,6 +115,10 @@ struct ClusterNetworkTests {
             try await eventually("the daemons are out of reach") {
                 try await reached() == ["10.77.0.254 5000"] ? true : nil
             }
+            // No app gets the packets of the overlay.
+            let thief = shellApp("thief", image, "sleep 600", #", "ports": ["4789:4789/udp"]"#)
+            let refused = try await own.run("apps", "create", "-f", own.file("thief.json", thief))
+            #expect(refused.errors.contains("taken by stellar"), "\(refused)")
             // Nor does it have a socket of the host: not that of the daemon, of Caddy or of containerd.
             let find =
                 "find / -path /proc -prune -o -path /sys -prune -o -type s -print; tail -n +2 /proc/net/unix; echo end"
@@ -133,6 +140,11 @@ struct ClusterNetworkTests {
             try await eventually("all ports are open") {
                 try await reached() == ports + ["10.77.0.254 5000"] ? true : nil
             }
+            guard flags.isEmpty else { return }
+            // The gateway's address is in the containers' subnet, and any user of the host can call from there.
+            let call = "exec 3< $0; exec setpriv --reuid=65534 /proc/self/fd/3 --addr \(gateway):9000 cluster nodes"
+            let user = try await other.inside("sh", "-c", call, BuiltProduct.path("sctl"))
+            #expect(user.errors.contains("only clients that it knows"), "\(user)")
         }
     }
 }

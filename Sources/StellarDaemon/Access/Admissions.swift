@@ -223,7 +223,7 @@ final class Admissions: Sendable {
             "the token is unknown, used up, expired or not for a \(forLogin ? "login" : "node"); make another one"
         )
         return try await turn.withLock(token.id) {
-            guard var known = records.token(token.id),
+            guard token.isFor(try identity.authority), var known = records.token(token.id),
                 Digest.isEqual(Array(known.hash), forLogin ? token.loginHash : token.hash), known.uses > 0,
                 known.expiry.seconds > WallClock.now()
             else { throw refused }

@@ -72,10 +72,13 @@ struct Credentials: Sendable {
         owner.role != .node && certificate.expiry < identity.clock.now.median || records.refuses(owner, certificate)
     }
 
-    /// Revokes all certificates and tokens of a person or program.
+    /// Revokes all certificates and tokens of a person or program, and the tokens that it has made.
     func revoke(_ name: String) async throws {
         let found = all(of: name, areNodes: false)
-        let tokens = records.allTokens().filter { $0.hasLogin && $0.login.name == name }
+        let makers = found.map { "\($0.role) \($0.name)" }
+        let tokens = records.allTokens().filter {
+            $0.hasLogin && $0.login.name == name || makers.contains($0.createdBy)
+        }
         for token in tokens { try await records.setToken(token.id, nil) }
         guard !found.isEmpty || !tokens.isEmpty else { throw AccessError(.notFound, "nobody named \(name) has access") }
         for credential in found { try await records.revoke(credential) }

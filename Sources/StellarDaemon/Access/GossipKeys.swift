@@ -47,10 +47,22 @@ struct GossipKeys: Sendable {
     func change(without removed: String? = nil) async throws {
         let nodes = await cluster.nodes().filter { $0.id != removed }
         var random = RandomSource.system
-        let (old, new) = (await cluster.keyring.keys, GossipKey(using: &random))
+        let new = GossipKey(using: &random)
         for change in [KeyChange.add, .use] { _ = try await cluster.changeKey(.init(change, new), of: nodes) }
-        for key in old { _ = try await cluster.changeKey(.init(.remove, key), of: nodes) }
+        // Also those that a node has kept from an earlier change.
+        for old in await oldKeys(of: nodes, beside: new).keys.sorted() {
+            _ = try await cluster.changeKey(.init(removing: old), of: nodes)
+        }
         try await records.setGossipKeyTime(WallClock.now())
+        if let keeper = await oldKeys(of: nodes, beside: new).values.min() {
+            throw AccessError(.unavailable, "\(keeper) still accepts an old gossip key; run: sctl cluster keys rotate")
+        }
+    }
+
+    /// By fingerprint: a node that has it.
+    private func oldKeys(of nodes: [NodeView], beside new: GossipKey) async -> [String: String] {
+        let held = await cluster.keys(of: nodes).rings.flatMap { ring in ring.keys.map { ($0.fingerprint, ring.node) } }
+        return Dictionary(held.filter { $0.0 != new.fingerprint }, uniquingKeysWith: min)
     }
 
     /// One node changes the key: the first by name of those that are there.

@@ -14,7 +14,7 @@ struct MembersOnly: RPCAuthorizer {
     var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool = { _, _ in false }
     /// nil checks the certificate of each call.
     var acceptedNodes: AcceptedNodes?
-    /// Whether a container has the address that may do what root may.
+    /// Whether a container has the address that may do what root may. A gateway's address is a host's, and any user's there.
     var isTrustedContainer: @Sendable (IPv4Address) -> Bool = { _ in false }
     /// Its users have the role `admin`; nil for none.
     var admins: HostGroup?

@@ -4,18 +4,24 @@ import StellarRPC
 
 /// Which callers the admission window is for: hosts of the networks that this host is connected to.
 enum NearbyHosts {
-    /// Whether a caller is in such a network, and no container. A caller on this host must be root: other users of the host
-    /// are strangers, too.
+    /// Whether a caller is in a network of the interface that it dialed, and no container. A caller on this host must be root,
+    /// whichever address it takes: other users of the host are strangers, too.
     ///
-    /// - Parameter bridge: the one of this daemon's containers.
-    static func contain(_ caller: Caller, excluding bridge: String) -> Bool {
-        guard let ends = caller.ends, let address = HostPort(ends.client).flatMap({ IPv4Address($0.host) }) else {
+    /// - Parameters:
+    ///   - own: this host's addresses.
+    ///   - bridge: the one of this daemon's containers.
+    static func contain(_ caller: Caller, of own: [AddressDetection.Candidate], excluding bridge: String) -> Bool {
+        func address(_ end: String) -> IPv4Address? { HostPort(end).flatMap { IPv4Address($0.host) } }
+        guard let ends = caller.ends, let client = address(ends.client) else { return false }
+        if let user = ends.user { return user == 0 }
+        // The kernel cannot always say whose a connection is.
+        guard HostPort(ends.client)?.isLoopback == false, !own.contains(where: { $0.address == client }) else {
             return false
         }
-        let own = AddressDetection.candidates().filter { $0.isUp }
-        if own.contains(where: { $0.address == address }) { return ends.user == 0 }
+        let dialed = own.filter { $0.address == address(ends.server) }.map(\.interface)
         return own.contains { candidate in
-            candidate.interface != bridge && !candidate.isForContainers && candidate.subnet?.contains(address) ?? false
+            candidate.isUp && dialed.contains(candidate.interface) && candidate.interface != bridge
+                && !candidate.isForContainers && candidate.subnet?.contains(client) ?? false
         }
     }
 }

@@ -15,12 +15,17 @@ struct Permissions: Sendable {
 
     private func role(_ caller: Caller) -> AccessRole { roles?(caller) ?? caller.identity?.role ?? .node }
 
+    func isAdmin(_ caller: Caller) -> Bool { role(caller).includes(.admin) }
+
     /// An app as a caller may see it.
     func shown(_ app: ApplicationApp, to caller: Caller) -> ApplicationApp { shown([app], to: caller)[0] }
 
     func shown(_ apps: [ApplicationApp], to caller: Caller) -> [ApplicationApp] {
         let isTrusted = role(caller).includes(.deploy)
-        return apps.map { isTrusted && caller.covers($0.name) ? $0 : $0.withoutSecrets }
+        return apps.map { app in
+            guard caller.covers(app.name) else { return app.withoutSecrets.withoutOutput }
+            return isTrusted ? app : app.withoutSecrets
+        }
     }
 
     /// A container as a caller may see it.
@@ -38,7 +43,7 @@ struct Permissions: Sendable {
     ///
     /// - Throws: ``AccessError`` with everything that is refused.
     func check(_ app: App, by caller: Caller) throws(AccessError) {
-        guard !role(caller).includes(.admin) else { return }
+        guard !isAdmin(caller) else { return }
         let problems = app.services.flatMap { service in
             self.problems(service).map { "\(app.name).\(service.name): \($0)" }
         }
@@ -76,7 +81,7 @@ struct Permissions: Sendable {
         // Its author would keep the role after a revocation.
         if service.api != nil { problems.append("api") }
         if !service.devices.isEmpty { problems.append("devices") }
-        if service.runtime.contains("/") { problems.append("runtime \(service.runtime)") }
+        if service.runtime.hasSlash { problems.append("runtime \(service.runtime)") }
         if (service.resources.outOfMemoryScore ?? 0) < 0 { problems.append("an oom_score_adj below 0") }
         problems += service.sysctls.keys.filter { name in Self.spoofing.contains { name.contains($0) } }.sorted().map {
             "the sysctl \($0)"
@@ -99,8 +104,8 @@ struct Permissions: Sendable {
         switch mount.type {
         case "tmpfs", "mqueue": return Mount.operations.isDisjoint(with: mount.options)
         case "bind":
-            let parts = mount.source.split(separator: "/")
-            return allowedMounts.contains { $0.split(separator: "/") == parts }
+            let parts = mount.source.pathParts
+            return allowedMounts.contains { $0.pathParts.elementsEqual(parts) { $0.utf8.elementsEqual($1.utf8) } }
         default: return false
         }
     }
@@ -124,6 +129,17 @@ extension ApplicationApp {
         for index in app.definition.services.indices { app.definition.services[index].removeSecrets() }
         return app
     }
+
+    /// The same without the reasons of failures, which quote what its programs and their checks printed.
+    var withoutOutput: ApplicationApp {
+        var app = self
+        app.rollbackReason = ""
+        if app.hasRollout { app.rollout.reason = "" }
+        for index in app.services.indices where app.services[index].hasStatus {
+            (app.services[index].status.reason, app.services[index].status.healthReason) = ("", "")
+        }
+        return app
+    }
 }
 
 extension RuntimeService {
@@ -139,9 +155,10 @@ extension RuntimeService {
 }
 
 extension RuntimeContainer {
-    /// The same without its OCI specification and its service, which have the environment.
+    /// The same without its OCI specification and its service, which have the environment, and without the hash of that.
     var withoutSecrets: RuntimeContainer {
         var container = self
+        container.labels[SpecificationHash.label] = nil
         container.clearSpec()
         container.extensions = [:]
         return container

@@ -14,6 +14,8 @@ struct GossipKeyChange: Sendable, Hashable {
         (self.change, self.key, fingerprint) = (change, key, key.fingerprint)
     }
 
+    init(removing fingerprint: String) { (change, key, self.fingerprint) = (.remove, nil, fingerprint) }
+
     /// - Throws: ``ClusterError``, `invalidArgument`.
     init(_ message: ClusterChangeKeysRequest.Change, key: Data, fingerprint: String) throws(ClusterError) {
         switch message {

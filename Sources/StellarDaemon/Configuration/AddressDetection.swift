@@ -52,7 +52,9 @@ package enum AddressDetection {
     }
 
     /// Names that container engines give to the host's side of their networks.
-    fileprivate static let virtualPrefixes = ["docker", "br-", "cni", "veth", "virbr", "flannel", "stellar"]
+    fileprivate static let virtualPrefixes = [
+        "docker", "br-", "cni", "veth", "virbr", "flannel", "stellar", "podman", "nerdctl", "lxcbr", "lxdbr", "incusbr",
+    ]
 
     private static func isGlobal(_ address: IPv4Address) -> Bool {
         let octets = address.octets

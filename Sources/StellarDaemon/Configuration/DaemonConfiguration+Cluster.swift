@@ -25,9 +25,9 @@ extension DaemonConfiguration {
         return warnings
     }
 
-    /// What to say of a node whose cluster is open; nil where only this host, or clients with certificates, reach the API.
+    /// What to say of a node whose cluster is open; nil where only clients with certificates reach the API.
     var openWarning: String? {
-        guard let address = HostPort(grpcAddress), !address.isLoopback, tlsServerClientCA.isEmpty else { return nil }
+        guard HostPort(grpcAddress) != nil, tlsServerClientCA.isEmpty else { return nil }
         let advice = tlsServerCertificate.isEmpty ? "run: sctl cluster secure" : "set --tls-client-ca"
         return "everyone who reaches \(grpcAddress) is root on this node; \(advice)"
     }

@@ -175,7 +175,7 @@ extension AccessParts {
                 mode: context.configuration.admission,
                 keys: { await cluster.keyring.keys },
                 state: { name in await cluster.gossip.members().first { $0.name == name }?.state },
-                isNear: { NearbyHosts.contain($0, excluding: bridge) },
+                isNear: { NearbyHosts.contain($0, of: AddressDetection.candidates(), excluding: bridge) },
                 events: events,
                 logger: context.logger("access")
             ),
@@ -248,7 +248,8 @@ extension MembersOnly {
             acceptedNodes: AcceptedNodes { store.revision },
             isTrustedContainer: { address in
                 // Only subnets of nodes: the rest of their network may be other hosts'.
-                configuration.containerAccess && store.subnetClaims.contains { $0.subnet.contains(address) }
+                configuration.containerAccess
+                    && store.subnetClaims.contains { $0.subnet.contains(address) && $0.subnet.gateway != address }
             },
             admins: HostGroup(configuration.adminGroup),
             events: events,

@@ -61,6 +61,8 @@ struct AccessKeeper: ServiceLifecycle.Service {
         } while (try? await Task.sleep(for: Self.period)) != nil
     }
 
+    /// The last step still returns to the node that leads the change. That node changes the gossip key a second later.
+    private static let stepRest = Duration.seconds(1)
     /// The call that changes the authority still returns on a connection of before.
     private static let rotationRest = Duration.seconds(10)
 
@@ -69,8 +71,13 @@ struct AccessKeeper: ServiceLifecycle.Service {
     private func closeOld(after rotated: Alarm) async {
         while !Task.isCancelled {
             await rotated.wait()
+            // From here on, the old authority passes no handshake.
+            _ = try? server.reloadCertificates()
+            guard (try? await Task.sleep(for: Self.stepRest)) != nil else { return }
+            // A false node would fetch the new gossip key. A client without a name may be in the middle of its handshake.
+            server.closeConnections { $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil) }
             guard (try? await Task.sleep(for: Self.rotationRest)) != nil else { return }
-            server.closeConnections { $0.certificate != nil }
+            server.closeConnections { $0.certificate != nil && $0.identity?.role != .node }
         }
     }
 

@@ -34,7 +34,8 @@ struct Failure: Error, Equatable, JSONMessage {
         case let failure as Failure: self = failure
         case let error as StellarEndpointError: self = .noEndpoint(error)
         case let error as RPCError where error.tls != nil: self = .insecure(error, endpoint)
-        case let error as RPCError where error.isAboutTheConnection(to: endpoint): self = .unreachable(error.message)
+        case let error as RPCError where error.isAboutTheConnection(to: endpoint):
+            self = .unreachable(error.message, endpoint)
         case let error as RPCError: self.init(error)
         default: self.init("\(error)".singleLine)
         }
@@ -56,12 +57,14 @@ struct Failure: Error, Equatable, JSONMessage {
     }
 
     /// No connection; the reason names the address.
-    private static func unreachable(_ reason: String) -> Failure {
-        Failure(
-            "\(reason.singleLine) (is the daemon up? start it with \"stellar server\", or name another with --addr or "
-                + "STELLAR_ADDR)",
-            status: .unavailable
-        )
+    private static func unreachable(_ reason: String, _ endpoint: StellarEndpoint?) -> Failure {
+        // A node closes the connections of a certificate that counts no more.
+        let mayBeRefused = endpoint?.tls?.identity != nil && !reason.hasPrefix("cannot connect")
+        let advice =
+            mayBeRefused
+            ? "the daemon has stopped, or your access has ended; the next command says which"
+            : "is the daemon up? start it with \"stellar server\", or name another with --addr or STELLAR_ADDR"
+        return Failure("\(reason.singleLine) (\(advice))", status: .unavailable)
     }
 }
 

@@ -117,6 +117,16 @@ import Testing
         #expect(((try? Permissions().checkHosts(of: app("shop", host), among: apps, by: caller)) == nil) == isRefused)
     }
 
+    @Test func nothingShownBetraysASecret() {
+        let container = RuntimeContainer.with { $0.labels = [SpecificationHash.label: "1", "tier": "front"] }
+        #expect(container.withoutSecrets.labels == ["tier": "front"])
+        let app = ApplicationApp.with { app in
+            (app.rollbackReason, app.rollout.reason) = ("secret", "secret")
+            app.services = [.with { ($0.status.reason, $0.status.healthReason) = ("secret", "secret") }]
+        }
+        #expect(!app.withoutOutput.textFormatString().contains("secret"))
+    }
+
     @Test func deployCannotMakeItselfRoot() {
         #expect(!isRefused { _ in })
         #expect(isRefused { $0.api = .view })

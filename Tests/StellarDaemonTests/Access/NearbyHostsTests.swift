@@ -1,0 +1,36 @@
+import StellarCore
+import StellarRPC
+import Testing
+
+@testable import StellarDaemon
+
+/// Which callers the admission window is for.
+struct NearbyHostsTests {
+    private static let own: [AddressDetection.Candidate] = [
+        .init(interface: "lo", address: IPv4Address(127, 0, 0, 1), prefixLength: 8),
+        .init(interface: "eth0", address: IPv4Address(10, 0, 0, 1), prefixLength: 24),
+        .init(interface: "own0", address: IPv4Address(172, 16, 0, 1), prefixLength: 22),
+        .init(interface: "podman0", address: IPv4Address(10, 88, 0, 1), prefixLength: 16),
+        .init(interface: "other0", address: IPv4Address(10, 99, 0, 1), prefixLength: 16),
+    ]
+
+    @Test(
+        arguments: [
+            ("10.0.0.2", "10.0.0.1", nil, true), ("10.0.1.2", "10.0.0.1", nil, false),
+            // Users of this host, also where the kernel does not say who they are.
+            ("10.0.0.1", "10.0.0.1", 0, true), ("10.0.0.1", "10.0.0.1", 1000, false),
+            ("10.0.0.1", "10.0.0.1", nil, false),
+            ("127.0.0.2", "10.0.0.1", 1000, false), ("127.0.0.2", "127.0.0.1", nil, false),
+            // Containers: ours, those of a known engine, and those of an unknown one.
+            ("172.16.0.2", "172.16.0.1", nil, false), ("10.88.0.2", "10.88.0.1", nil, false),
+            ("10.99.0.2", "10.0.0.1", nil, false),
+        ] as [(String, String, UInt32?, Bool)]
+    )
+    func onlyNeighboursAndRootAreNear(client: String, server: String, user: UInt32?, isNear: Bool) {
+        let caller = Caller.tls(
+            .init(client: "\(client):41000", server: "\(server):9000", user: user),
+            certificate: nil
+        )
+        #expect(NearbyHosts.contain(caller, of: Self.own, excluding: "own0") == isNear)
+    }
+}
