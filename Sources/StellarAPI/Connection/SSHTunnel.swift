@@ -63,7 +63,7 @@ final class SSHTunnel {
         if isatty(STDERR_FILENO) != 1 { words += ["-o", "BatchMode=yes"] }
         // The remote command prints "ready" when the tunnel is open.
         words += ["-L", "\(folder)/socket:\(host.socket)", host.destination, "echo ready; exec cat"]
-        let command = words.map { "'" + $0.replacing("'", with: #"'\''"#) + "'" }.joined(separator: " ")
+        let command = words.map(\.shellQuoted).joined(separator: " ")
         // What ssh prints goes to a file, as standard output is for results. The shell tidies up, also where sctl is killed.
         let script = "trap : INT TERM HUP; \(command) > '\(folder)/ready'; rm -rf '\(folder)'"
         guard let input = popen(script, "w") else {

@@ -100,11 +100,27 @@ struct Copy: Verb {
         exit $status
         """#
 
+    /// The same for an archive of a container, which may have any names and modes: only the name that was asked for gets here.
+    static let unpackHere =
+        #"""
+        export TAR_OPTIONS=--no-same-permissions
+        if [ -d "$0" ] && [ "$1" != . ]; then
+            new=$0/.sctl.$$.new
+            trap 'rm -rf "$new"; exit 130' INT TERM HUP
+            mkdir "$new" && tar -xof - -C "$new" && { [ -e "$new/$1" ] || [ -L "$new/$1" ]; } &&
+                if [ -d "$0/$1" ]; then tar -cf - -C "$new" -- "$1" | tar -xof - -C "$0"; else mv "$new/$1" "$0/"; fi
+            status=$?
+            rm -rf "$new"
+            exit $status
+        fi
+
+        """# + unpack
+
     // MARK: Streams
 
     private func fetch(_ name: String, _ path: String, to target: String) async throws {
         let parts = Self.parts(of: path)
-        let stream = try local(Self.unpack, [target, parts.name], mode: "w")
+        let stream = try local(Self.unpackHere, [target, parts.name], mode: "w")
         try await finish(stream, name) {
             try await run(in: name, Self.pack, [parts.folder, parts.name], input: nil, output: fileno(stream))
         }
@@ -121,7 +137,7 @@ struct Copy: Verb {
 
     /// Runs a script on this machine, with a stream to it or from it.
     private func local(_ script: String, _ arguments: [String], mode: String) throws -> UnsafeMutablePointer<FILE> {
-        let words = (["sh", "-c", script] + arguments).map { "'" + $0.replacing("'", with: #"'\''"#) + "'" }
+        let words = (["sh", "-c", script] + arguments).map(\.shellQuoted)
         guard let stream = popen("exec " + words.joined(separator: " "), mode) else {
             throw Failure("cannot start sh: \(String(cString: strerror(errno)))")
         }
@@ -163,7 +179,14 @@ struct Copy: Verb {
                 try await withThrowingTaskGroup(of: Void.self) { group in
                     if let input { group.addTask { try await call.sendInput(of: input) } }
                     defer { group.cancelAll() }
-                    return try await call.status(output: { _ = try FileBytes.write($0, to: output) })
+                    return try await call.status(
+                        output: { _ = try FileBytes.write($0, to: output) },
+                        errors: { bytes in
+                            for line in bytes.split(separator: UInt8(ascii: "\n")) {
+                                Console.current.note(String(decoding: line, as: UTF8.self).singleLine)
+                            }
+                        }
+                    )
                 }
             }
         }

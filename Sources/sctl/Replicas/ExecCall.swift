@@ -12,12 +12,13 @@ extension RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse> {
     /// - Returns: the exit status.
     func status(
         _ started: (String, String) -> Void = { _, _ in },
-        output: ([UInt8]) throws -> Void
+        output: ([UInt8]) throws -> Void,
+        errors: ([UInt8]) -> Void = { _ = try? FileBytes.write($0, to: STDERR_FILENO) }
     ) async throws -> UInt32 {
         for try await response in responses {
             switch response.content {
             case .output(let bytes): try output(Array(bytes))
-            case .error(let bytes): _ = try? FileBytes.write(Array(bytes), to: STDERR_FILENO)
+            case .error(let bytes): errors(Array(bytes))
             case .status(let status): return status
             case .notice(let text): Console.current.note(text.singleLine)
             case .replica(let name): started(name, response.node)

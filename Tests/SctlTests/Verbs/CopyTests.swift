@@ -1,3 +1,5 @@
+import StellarAPI
+import StellarTestKit
 import Testing
 
 @testable import sctl
@@ -16,5 +18,39 @@ struct CopyTests {
     func aPathIsAFolderAndAName(path: String, folder: String, name: String) {
         let parts = Copy.parts(of: path)
         #expect(parts.folder == folder && parts.name == name, "\(parts)")
+    }
+
+    /// The container's `tar` is its own program.
+    @Test(arguments: [
+        "echo new > dump; echo evil > .profile; tar -cf - dump .profile",
+        "ln -s . dump; echo evil > .profile; tar -cf - dump dump/.profile",
+        "echo new > dump; chmod 4755 dump; tar -cf - dump",
+    ])
+    func aContainerWritesOnlyTheNameThatWasAskedFor(pack: String) async throws {
+        try await TemporaryDirectory.with { folder in
+            let script = """
+                cd \(folder); mkdir here there; echo mine > here/.profile
+                (cd there; \(pack)) | sh -c \(Copy.unpackHere.shellQuoted) here dump
+                cat here/.profile; LC_ALL=C ls -A here; [ ! -u here/dump ]
+                """
+            let output = try await ChildProcess.check("sh", ["-ec", script])
+            #expect(output == "mine\n.profile\ndump\n")
+        }
+    }
+
+    @Test func aFolderIsMergedWithOneOfItsName() async throws {
+        try await TemporaryDirectory.with { folder in
+            let script = """
+                cd \(folder); mkdir -p here/site there/site; touch here/site/old there/site/new
+                tar -cf - -C there site | sh -c \(Copy.unpackHere.shellQuoted) here site; ls -A here/site
+                """
+            let output = try await ChildProcess.check("sh", ["-ec", script])
+            #expect(output == "new\nold\n")
+        }
+    }
+
+    @Test func noQuoteEndsAWordOfTheShell() async throws {
+        let name = "a'\u{301}; echo b '"
+        #expect(try await ChildProcess.check("sh", ["-c", "printf %s \(name.shellQuoted)"]) == name)
     }
 }
