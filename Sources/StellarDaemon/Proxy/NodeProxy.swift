@@ -181,7 +181,7 @@ actor NodeProxy {
     /// - Returns: false if that failed: then the next pass writes again.
     private func write(_ new: ProxyRoutes) -> Bool {
         do {
-            let isLoaded = loaded.map { $0 == checked.apps(new) } ?? true
+            let isLoaded = loaded.map { $0 == checked.apps(new) } ?? (parts.running(.caddy) == nil)
             try files.write(new.files, secure: new.secure, keepsOthers: !isLoaded)
             unwritten = nil
             return true

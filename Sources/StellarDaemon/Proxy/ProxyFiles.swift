@@ -24,8 +24,10 @@ struct ProxyFiles {
     mutating func write(_ new: [String: [ProxyTarget]], secure hosts: Set<String>, keepsOthers: Bool) throws {
         if backends.isEmpty, !new.isEmpty { try parts.prepare() }
         if !isCurrent, access(table.directory, F_OK) == 0 {
-            // What an earlier daemon left: hosts that are gone.
-            for name in try Disk.names(in: table.directory) where new[name] == nil { try table.set(name, nil) }
+            // What an earlier daemon left: hosts that are gone, and routes of its configuration.
+            for name in try Disk.names(in: table.directory) where new[name] == nil {
+                backends[name] = table.backends(name) ?? []
+            }
             for name in try Disk.names(in: table.secureDirectory) where !hosts.contains(name) {
                 try setTLS(name, false)
             }

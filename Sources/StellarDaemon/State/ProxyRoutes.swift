@@ -1,5 +1,6 @@
 import StellarCore
 import StellarNet
+import StellarRuntime
 
 /// What the proxy serves: a value, made from what should run and what runs.
 struct ProxyRoutes: Sendable, Hashable {
@@ -187,8 +188,9 @@ extension ProxyRoutes {
 }
 
 extension ProxyRoutes.Place {
-    /// What the proxy's configuration calls the route.
-    var key: String { fingerprint(of: description) }
+    /// What the proxy's configuration calls the route. An app that could choose a path with the key of another app's route would get
+    /// its requests.
+    var key: String { String("\(ContentDigest.sha256(Array(description.utf8)))".suffix(32)) }
 }
 
 extension Endpoint.HTTP {
