@@ -72,6 +72,7 @@ struct ContainerSecurityTests {
             #expect(try await sctl("apps", "create", "-f", root).status == 8)
             let plain = try node.file("plain.json", shellApp("tool", image, "sleep 600"))
             #expect(try await sctl("apps", "create", "-f", plain).status == 8)
+            #expect(try await sctl("apps", "delete", "tool").status == 8)
             #expect(try await sctl("apps", "scale", "tool", "2").status == 0)
             #expect(try await node.sctl("why", "tool").contains("app/tool"))
             try await node.sctl("apps", "delete", "tool")

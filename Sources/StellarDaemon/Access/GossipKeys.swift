@@ -50,19 +50,19 @@ struct GossipKeys: Sendable {
         let new = GossipKey(using: &random)
         for change in [KeyChange.add, .use] { _ = try await cluster.changeKey(.init(change, new), of: nodes) }
         // Also those that a node has kept from an earlier change.
-        for old in await oldKeys(of: nodes, beside: new).keys.sorted() {
+        let held = await cluster.keys(of: nodes).rings.flatMap { $0.keys.map(\.fingerprint) }
+        for old in Set(held).subtracting([new.fingerprint]).sorted() {
             _ = try await cluster.changeKey(.init(removing: old), of: nodes)
         }
         try await records.setGossipKeyTime(WallClock.now())
-        if let keeper = await oldKeys(of: nodes, beside: new).values.min() {
-            throw AccessError(.unavailable, "\(keeper) still accepts an old gossip key; run: sctl cluster keys rotate")
+        // A node that has missed all steps takes the new key in place of its own. One that has missed the last alone does not.
+        let rings = await cluster.keys(of: nodes).rings
+        if let keeper = rings.first(where: { $0.keys.count > 1 }) {
+            throw AccessError(
+                .unavailable,
+                "\(keeper.node) still accepts an old gossip key; run: sctl cluster keys rotate"
+            )
         }
-    }
-
-    /// By fingerprint: a node that has it.
-    private func oldKeys(of nodes: [NodeView], beside new: GossipKey) async -> [String: String] {
-        let held = await cluster.keys(of: nodes).rings.flatMap { ring in ring.keys.map { ($0.fingerprint, ring.node) } }
-        return Dictionary(held.filter { $0.0 != new.fingerprint }, uniquingKeysWith: min)
     }
 
     /// One node changes the key: the first by name of those that are there.

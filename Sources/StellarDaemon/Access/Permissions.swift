@@ -15,8 +15,6 @@ struct Permissions: Sendable {
 
     private func role(_ caller: Caller) -> AccessRole { roles?(caller) ?? caller.identity?.role ?? .node }
 
-    func isAdmin(_ caller: Caller) -> Bool { role(caller).includes(.admin) }
-
     /// An app as a caller may see it.
     func shown(_ app: ApplicationApp, to caller: Caller) -> ApplicationApp { shown([app], to: caller)[0] }
 
@@ -43,7 +41,7 @@ struct Permissions: Sendable {
     ///
     /// - Throws: ``AccessError`` with everything that is refused.
     func check(_ app: App, by caller: Caller) throws(AccessError) {
-        guard !isAdmin(caller) else { return }
+        guard !role(caller).includes(.admin) else { return }
         let problems = app.services.flatMap { service in
             self.problems(service).map { "\(app.name).\(service.name): \($0)" }
         }

@@ -129,7 +129,7 @@ extension ReplicaCommands {
     }
 
     /// The service as a replica has it now; during a rollout, that may be the form from before.
-    func form(of replica: String) -> Service? {
+    private func form(of replica: String) -> Service? {
         guard let id = ContainerID(replica), let desired = search.book.current.apps[id.app] else { return nil }
         return desired.placed.service(of: id) ?? desired.pinned.service(named: id.service)
     }

@@ -40,11 +40,6 @@ struct ReplicaCommands: Sendable {
         let replica = try search.find(start.name, on: start.node)
         // A shell in a container can do what its app can.
         try permissions.check(formsOf: search.book.current.apps[replica.id.app], by: caller)
-        // It may still be the container of a deleted app with that name.
-        let made = search.book.store.fact(of: replica.id, on: replica.node)?.specification
-        guard permissions.isAdmin(caller) || made == form(of: "\(replica.id)").map({ SpecificationHash(of: $0) }) else {
-            throw ClusterError(.aborted, "\(replica.id) is being replaced; try again in a moment")
-        }
         if replica.node == cluster.own.id { return try await run(start, replica.id, requests, responses) }
         (start.name, start.node) = (replica.id.description, replica.node)
         try await cluster.relay(

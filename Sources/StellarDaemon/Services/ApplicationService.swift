@@ -30,6 +30,7 @@ struct ApplicationService: Sendable {
                 bus.announce(app: request.name, "create")
             },
             .unary(StellarMethods.Application.delete) { (request: ApplicationDeleteRequest, caller) in
+                try checkPresent(request.name, by: caller)
                 try await caller.requesting { _ = try await apps.delete(request.name) { _ in } }
                 bus.announce(app: request.name, "delete")
             },
@@ -82,6 +83,7 @@ struct ApplicationService: Sendable {
             },
             .serverStreaming(StellarMethods.Application.deleteStream) {
                 (request: ApplicationDeleteRequest, writer, call) in
+                try checkPresent(request.name, by: call.caller)
                 try await respond(writer, to: call.caller) { try await apps.delete(request.name, $0) }
                 bus.announce(app: request.name, "delete")
             },
@@ -165,7 +167,8 @@ struct ApplicationService: Sendable {
         try checkPresent(app.name, by: caller)
     }
 
-    /// A rollout can go back to the form that an app has now, with whatever the caller wrote into its volumes meanwhile.
+    /// A rollout can go back to the form that an app has now, with whatever the caller wrote into its volumes meanwhile. And after a
+    /// delete, a new app of that name could reach the containers that are still there.
     private func checkPresent(_ name: String, by caller: Caller) throws {
         try permissions.check(formsOf: apps.book.current.apps[name], by: caller)
     }

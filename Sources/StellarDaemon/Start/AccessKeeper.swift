@@ -77,7 +77,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
             // A false node would fetch the new gossip key. A client without a name may be in the middle of its handshake.
             server.closeConnections { $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil) }
             guard (try? await Task.sleep(for: Self.rotationRest)) != nil else { return }
-            server.closeConnections { $0.certificate != nil && $0.identity?.role != .node }
+            server.closeConnections { $0.certificate != nil }
         }
     }
 
