@@ -37,8 +37,8 @@ struct ProcessSample: Sendable, Hashable {
     /// - Parameter stat: The content of the file.
     init?(stat: String) {
         // The second field is the program's name in parentheses, which may hold anything, parentheses and spaces too.
-        guard let end = stat.lastIndex(of: ")") else { return nil }
-        let fields = stat[stat.index(after: end)...].split(separator: " ")
+        guard let end = stat.unicodeScalars.lastIndex(of: ")") else { return nil }
+        let fields = String(stat.unicodeScalars[end...].dropFirst()).split(separator: " ")
         guard fields.count > 12, let state = fields[0].first, let user = UInt64(fields[11]),
             let system = UInt64(fields[12])
         else { return nil }

@@ -53,7 +53,13 @@ package struct StandardErrorLog: LogHandler {
         } else {
             line = "\(time) \(event.level) \(label) \(event.message)"
             for (key, value) in all { line += " \(key)=\(Self.quoted("\(value)"))" }
-            line = String(line.map { $0.isNewline ? " " : $0 })
+            // Strangers choose parts of it, and people read it on terminals.
+            let controls: [Unicode.GeneralCategory] = [.control, .lineSeparator, .paragraphSeparator]
+            line = String(
+                String.UnicodeScalarView(
+                    line.unicodeScalars.map { controls.contains($0.properties.generalCategory) ? " " : $0 }
+                )
+            )
         }
         let bytes = Array("\(line)\n".utf8)
         // One write per line keeps lines of several threads whole; what cannot be written is lost, as logs are.
@@ -61,7 +67,9 @@ package struct StandardErrorLog: LogHandler {
     }
 
     private static func quoted(_ text: String) -> String {
-        let isPlain = !text.isEmpty && !text.contains { $0 == " " || $0 == "\"" || $0 == "=" || $0.isNewline }
-        return isPlain ? text : "\"" + text.replacing("\"", with: "\\\"") + "\""
+        let isPlain =
+            !text.isEmpty
+            && !text.unicodeScalars.contains { $0 <= " " || $0 == "\"" || $0 == "=" || $0.properties.isWhitespace }
+        return isPlain ? text : "\"" + text.unicodeScalars.map { $0 == "\"" ? "\\\"" : String($0) }.joined() + "\""
     }
 }
