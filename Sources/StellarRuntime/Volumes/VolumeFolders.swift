@@ -208,11 +208,33 @@ package struct VolumeFolders: Sendable {
                 Mount(source: source, destination: volume.destination, options: ["rbind", "rprivate", access])
             )
         }
+        mounts = try withoutLinks(mounts)
         for mount in mounts {
             try OwnerShift.shift(
                 volume: mount.source,
                 UserMapping(container: "\(replica)"),
                 isMapped: service.userNamespace == .auto
+            )
+        }
+        return mounts
+    }
+
+    /// The mounts by the folders' own names, and not by those that ``takeOver(_:as:)`` leaves.
+    ///
+    /// - Throws: where one is in another: the container could put a link there, which runc would follow at its next start.
+    private func withoutLinks(_ mounts: [StellarCore.Mount]) throws(SpecError) -> [StellarCore.Mount] {
+        var mounts = mounts
+        for index in mounts.indices where mounts[index].source.pathParts.count == directory.pathParts.count + 1 {
+            guard let name = try? FileManager.default.destinationOfSymbolicLink(atPath: mounts[index].source) else {
+                continue
+            }
+            mounts[index].source = name.isAbsolutePath ? name : "\(directory)/\(name)"
+        }
+        for outer in mounts {
+            guard let inner = mounts.first(where: { $0.source.isPath(below: outer.source) }) else { continue }
+            throw SpecError(
+                description: "\(outer.destination) has the whole volume, of which \(inner.destination) has a folder; "
+                    + "give \(outer.destination) a volume of its own"
             )
         }
         return mounts

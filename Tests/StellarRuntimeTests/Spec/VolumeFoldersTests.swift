@@ -143,6 +143,10 @@ struct VolumeFoldersTests {
             #expect(FileManager.default.contents(atPath: "\(back.source)/file") == Data("mine".utf8))
             #expect(try mounts(folders, root, [Volume(name: "x", destination: "/data/")]) == [new])
             #expect(try folders.ids().map(\.description) == ["shop.db.0._data", "shop.db.0.x"])
+            // By the old name, a container would have the whole volume, and could put a link in the place of a part.
+            let part = Volume(name: "x", destination: "/part", subpath: "part")
+            #expect(back.source == new.source)
+            #expect(throws: SpecError.self) { try mounts(folders, root, [part], declared: ["/data"]) }
             // Without the volume, the old name leads nowhere.
             try await folders.remove(VolumeID(replica: replica, name: "x"))
             #expect(try mounts(folders, root, [], declared: ["/data"]) == [old])
