@@ -37,6 +37,10 @@ import Testing
         }
         #expect(ProxyRoutes.holder(of: new.app, among: [old, new])?.app == "z")
         #expect(ProxyRoutes.holder(of: old.app, among: [old]) == nil)
+        // Its rollout can go back to the host.
+        var leaving = app("z", [], since: 1)
+        leaving.rollout = Rollout(former: [.init(app: old.app, images: [:])])
+        #expect(ProxyRoutes.holder(of: new.app, among: [leaving])?.app == "z")
     }
 
     private func app(_ endpoints: [(host: String, http: Endpoint.HTTP)]) -> DesiredApp {

@@ -132,7 +132,15 @@ struct ProxyRoutes: Sendable, Hashable {
     ///
     /// - Parameter apps: all that should run.
     static func holder(of app: App, among apps: some Collection<DesiredApp>) -> (host: String, app: String)? {
-        let holders = ProxyRoutes(apps.filter { $0.app.name != app.name }).holders
+        let others = apps.filter { $0.app.name != app.name }
+        var holders = ProxyRoutes(others).holders
+        // A rollout can go back to a former form, and the older app would get the host.
+        for form in others.flatMap({ $0.rollout?.former ?? [] }) {
+            for endpoint in form.app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
+                guard let host = endpoint.host?.lowercased(), holders[host] == nil else { continue }
+                holders[host] = form.app.name
+            }
+        }
         for endpoint in app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
             guard let host = endpoint.host?.lowercased(), let holder = holders[host] else { continue }
             return (host, holder)
