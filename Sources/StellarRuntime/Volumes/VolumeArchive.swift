@@ -1,3 +1,4 @@
+import Glibc
 package import NIOCore
 
 /// Volumes as tar archives, by the host's `tar`: with owners, modes, sparse files and extended attributes.
@@ -34,6 +35,9 @@ package enum VolumeArchive {
             input.end()
         } catch is ChannelError {
             // tar has ended, and says why.
+        } catch let error as IOError where error.errnoCode == EPIPE {
+            // The same, during a write.
+            input.end()
         }
         let result = try await end
         guard result.status == 0 else { throw Failure(description: result.reason) }
