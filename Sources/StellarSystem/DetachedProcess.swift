@@ -82,10 +82,7 @@ package struct DetachedProcess: Sendable, Hashable {
 
     /// Field 22 of proc_pid_stat(5), behind the name in parentheses; nil for a zombie, and without a process.
     private static func startTime(_ pid: Int32) -> UInt64? {
-        guard let text = ProcFile.read("/proc/\(pid)/stat"), let end = text.unicodeScalars.lastIndex(of: ")") else {
-            return nil
-        }
-        let fields = String(text.unicodeScalars[end...].dropFirst()).split(separator: " ")
+        let fields = ProcFile.fields(ofStat: ProcFile.read("/proc/\(pid)/stat") ?? "")
         guard fields.count > 19, fields[0] != "Z" else { return nil }
         return UInt64(fields[19])
     }

@@ -41,4 +41,13 @@ package enum ProcFile {
     package static func commandLine(of pid: Int32) -> [String]? {
         bytes("/proc/\(pid)/cmdline")?.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
     }
+
+    /// The fields of a process's `stat` from the third on, which is its state (proc_pid_stat(5)); none for another text.
+    ///
+    /// The second one is the program's name in parentheses. It may hold anything: parentheses, spaces, and what is one character
+    /// with the parenthesis behind it.
+    package static func fields(ofStat text: String) -> [Substring] {
+        guard let end = text.unicodeScalars.lastIndex(of: ")") else { return [] }
+        return String(text.unicodeScalars[end...].dropFirst()).split(separator: " ")
+    }
 }

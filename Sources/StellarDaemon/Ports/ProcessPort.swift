@@ -1,4 +1,5 @@
 import StellarCore
+import StellarSystem
 
 /// The processes of this host.
 protocol ProcessPort: Sendable {
@@ -36,9 +37,7 @@ struct ProcessSample: Sendable, Hashable {
 
     /// - Parameter stat: The content of the file.
     init?(stat: String) {
-        // The second field is the program's name in parentheses, which may hold anything, parentheses and spaces too.
-        guard let end = stat.unicodeScalars.lastIndex(of: ")") else { return nil }
-        let fields = String(stat.unicodeScalars[end...].dropFirst()).split(separator: " ")
+        let fields = ProcFile.fields(ofStat: stat)
         guard fields.count > 12, let state = fields[0].first, let user = UInt64(fields[11]),
             let system = UInt64(fields[12])
         else { return nil }

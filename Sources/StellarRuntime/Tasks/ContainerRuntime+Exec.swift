@@ -151,11 +151,9 @@ extension ContainerRuntime {
     /// runc gives each command a session (setsid(2)), which what it starts in the background stays in.
     private func killSession(_ session: Int32, of id: String) {
         for process in ContainerCgroup(namespace: namespace, id: id).processes() where process != session {
-            guard let stat = ProcFile.read("/proc/\(process)/stat"), let end = stat.unicodeScalars.lastIndex(of: ")")
-            else { continue }
             // After the name: state, parent, group, session (proc_pid_stat(5)).
-            let fields = String(stat.unicodeScalars[end...]).split(separator: " ")
-            if fields.count > 4, Int32(fields[4]) == session { Glibc.kill(process, SIGKILL) }
+            let fields = ProcFile.fields(ofStat: ProcFile.read("/proc/\(process)/stat") ?? "")
+            if fields.count > 3, Int32(fields[3]) == session { Glibc.kill(process, SIGKILL) }
         }
     }
 }
