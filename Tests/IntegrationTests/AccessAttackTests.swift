@@ -145,7 +145,7 @@ struct AccessAttackTests {
                 let results = [
                     try await sctl(on: laptop, "apps", "restart", app), try await sctl(on: laptop, "logs", app),
                     try await sctl(on: laptop, "exec", "\(app).web", "--", "true"),
-                    try await sctl(on: laptop, "why", app),
+                    try await sctl(on: laptop, "why", app), try await sctl(on: laptop, "apps", "history", app),
                 ]
                 for result in results { #expect((result.status == Self.refused) == (app == "bank"), "\(result)") }
             }

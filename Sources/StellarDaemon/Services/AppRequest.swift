@@ -25,6 +25,7 @@ extension VolumeBackupRequest: AppRequest {}
 extension VolumeCopyRequest: AppRequest {}
 extension VolumeCreateRequest: AppRequest {}
 extension VolumeDeleteRequest: AppRequest {}
+extension ApplicationHistoryRequest: AppRequest { var names: [String] { [name] } }
 extension ApplicationWhyRequest: AppRequest { var names: [String] { [name] } }
 extension EventsSubscribeRequest: AppRequest { var names: [String] { [] } }
 

@@ -126,8 +126,7 @@ struct ApplicationService: Sendable {
                 response.lines = try await view.why(request.name)
                 return response
             },
-            .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, caller) in
-                try caller.checkApps([request.name])
+            .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, _) in
                 var response = ApplicationHistoryResponse()
                 response.versions = try view.history(of: request.name)
                 return response
