@@ -87,11 +87,12 @@ struct ClusterNetworkTests {
     }
 
     /// A program that reaches the API or the gossip can run anything on any node.
-    @Test(arguments: [[], ["--insecure"]]) func containersCannotReachTheDaemons(flags: [String]) async throws {
+    @Test(arguments: [[], ["--insecure"], ["--overlay", "vxlan"], ["--insecure", "--overlay", "vxlan"]])
+    func containersCannotReachTheDaemons(flags: [String]) async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             // At all their addresses, of which the gateway's is one.
-            try await cluster.form(flags + ["--agent-addr", "0.0.0.0", "--overlay", "vxlan"])
+            try await cluster.form(flags + ["--agent-addr", "0.0.0.0"])
             try await cluster.haveRoutes()
             try await cluster.nodes[0].create("probe", image, replicas: 1)
             let own = try await cluster.runs("probe", 1)[0].node
@@ -115,10 +116,12 @@ struct ClusterNetworkTests {
             try await eventually("the daemons are out of reach") {
                 try await reached() == ["10.77.0.254 5000"] ? true : nil
             }
-            // No app gets the packets of the overlay.
-            let thief = shellApp("thief", image, "sleep 600", #", "ports": ["4789:4789/udp"]"#)
-            let refused = try await own.run("apps", "create", "-f", own.file("thief.json", thief))
-            #expect(refused.errors.contains("taken by stellar"), "\(refused)")
+            if flags.contains("vxlan") {
+                // No app gets the packets of the overlay.
+                let thief = shellApp("thief", image, "sleep 600", #", "ports": ["4789:4789/udp"]"#)
+                let refused = try await own.run("apps", "create", "-f", own.file("thief.json", thief))
+                #expect(refused.errors.contains("taken by stellar"), "\(refused)")
+            }
             // Nor does it have a socket of the host: not that of the daemon, of Caddy or of containerd.
             let find =
                 "find / -path /proc -prune -o -path /sys -prune -o -type s -print; tail -n +2 /proc/net/unix; echo end"
@@ -140,7 +143,7 @@ struct ClusterNetworkTests {
             try await eventually("all ports are open") {
                 try await reached() == ports + ["10.77.0.254 5000"] ? true : nil
             }
-            guard flags.isEmpty else { return }
+            guard !flags.contains("--insecure") else { return }
             // The gateway's address is in the containers' subnet, and any user of the host can call from there.
             let call = "exec 3< $0; exec setpriv --reuid=65534 /proc/self/fd/3 --addr \(gateway):9000 cluster nodes"
             let user = try await other.inside("sh", "-c", call, BuiltProduct.path("sctl"))
