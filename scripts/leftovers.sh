@@ -25,7 +25,7 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     pgrep -af -- "containerd-shim.* -namespace $namespace .*-address $socket" | awk '{print $1}' | each shim
     pgrep -af -- " $state/proxy/" | awk '{print $2}' | each proxy
 
-    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|lock|leases)$' | each file
+    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|lock|leases|closed-interfaces)$' | each file
     find "$data/containers" "$data/tmp" -mindepth 1 2> /dev/null | each file
     awk '{print $2}' /proc/mounts | grep -E "^($data|$state)(/|\$)" | each mount
 

@@ -77,8 +77,30 @@ extension ContainerNetwork {
                     + "address; \(CNIPluginPaths.remedy(networks.bridge.plugin.name))"
             )
         }
-        try await keep(text, of: id)
+        try await keep(setMACAddress(for: address.address, in: path, result: text), of: id)
         return attachment(id, address)
+    }
+
+    /// Replaces the container's random MAC address with one derived from its IP address, so that ARP entries stay valid when
+    /// another container reuses the IP address.
+    ///
+    /// - Returns: `result` with the new MAC address, because CNI's CHECK compares it with the interface.
+    private func setMACAddress(for address: IPv4Address, in namespace: String, result: [UInt8]) async throws -> [UInt8]
+    {
+        // The first byte marks a locally administered unicast address (IEEE 802).
+        let derived: [UInt8] = [0x0a, 0x73] + address.octets
+        let random = try await RouteSession.open(namespace: namespace) { session -> [UInt8]? in
+            guard let link = try session.link(named: Self.interface) else { return nil }
+            // Neighbours may already have learned the random address.
+            try session.enableARPNotify(on: link)
+            try session.setHardwareAddress(of: link, to: derived)
+            return link.hardwareAddress
+        }
+        guard let random else { return result }
+        func text(_ bytes: [UInt8]) -> String {
+            bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined(separator: ":")
+        }
+        return Array(String(decoding: result, as: UTF8.self).replacing(text(random), with: text(derived)).utf8)
     }
 
     /// Whether CNI's CHECK finds the attachment as ADD left it. It takes as long as ADD, so it runs only before another ADD.

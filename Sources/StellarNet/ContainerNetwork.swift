@@ -34,6 +34,8 @@ package final class ContainerNetwork: Sendable {
         var guards = NodeGuards()
         /// nil before ``ContainerNetwork/publish(_:)``: what an earlier daemon published stays.
         var forwards: [PortForward]?
+        var closedInterfaces: [String] = []
+        var unreachable: [IPv4Subnet] = []
         var isPrepared = false
     }
 
@@ -106,6 +108,31 @@ package final class ContainerNetwork: Sendable {
         }
         guard isNew, let subnet, isPrepared else { return }
         _ = try await turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
+    }
+
+    /// Rejects new connections to these subnets, and closes the host's own connections to them, such as the proxy's.
+    ///
+    /// Errors are logged, and the next ``repair()`` retries the firewall rules.
+    ///
+    /// - Parameter subnets: The subnets of all nodes whose machines are down.
+    package func setUnreachable(_ subnets: [IPv4Subnet]) async {
+        let (before, after) = place.withLock { place in
+            // A node may have claimed a range that this host uses for something else.
+            let local = place.guards.foreign.map(\.subnet) + [place.subnet].compactMap(\.self)
+            let before = place.unreachable
+            place.unreachable = subnets.filter { subnet in !local.contains { $0.overlaps(subnet) } }.sorted()
+            return (before, place.unreachable)
+        }
+        guard before != after, let subnet, isPrepared else { return }
+        do {
+            // In a separate task, so that the rules are also removed while the daemon shuts down.
+            let update = Task { try await self.turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) } }
+            _ = try await update.value
+            let added = after.filter { !before.contains($0) }
+            if !added.isEmpty { try await BlockingThreads.run { try HostConnections.close(to: added) } }
+        } catch {
+            logger.warning("cannot reject connections to unreachable nodes", metadata: ["reason": "\(error)"])
+        }
     }
 
     /// Publishes these ports on the host, and no others.
@@ -206,12 +233,15 @@ package final class ContainerNetwork: Sendable {
             guard !isPrepared else { return }
             let subnet = try requireSubnet()
             let (bridge, directory) = (bridge(subnet), directory)
-            try await BlockingThreads.run {
+            let record = "\(configuration.stateDirectory)/closed-interfaces"
+            let closed = try await BlockingThreads.run {
                 try NetworkNamespace.prepareDirectoryNow(directory)
                 var session = try RouteSession()
+                let closed = try PacketForwarding.enable(record: record, in: &session)
                 try bridge.ensure(in: &session)
-                try PacketForwarding.enable()
+                return closed
             }
+            place.withLock { $0.closedInterfaces = closed }
             _ = try await ensureFirewall(subnet)
             place.withLock { place in
                 if place.subnet == subnet { place.isPrepared = true }
@@ -256,7 +286,9 @@ package final class ContainerNetwork: Sendable {
             network: configuration.network ?? subnet,
             reachable: place.reachable,
             guards: place.guards,
-            forwards: place.forwards
+            forwards: place.forwards,
+            closedInterfaces: place.closedInterfaces,
+            unreachable: place.unreachable
         )
         return Firewall(rules: rules)
     }

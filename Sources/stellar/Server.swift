@@ -87,6 +87,8 @@ struct Server: AsyncParsableCommand {
     var allowedMount: [String] = []
     @Flag(help: "Let containers use the API and the gossip of nodes: they can then run anything on any node.")
     var containerAccess = false
+    @Flag(help: "Let containers reach the cloud's metadata service (169.254.169.254) and its credentials.")
+    var metadataAccess = false
     @Option(help: "A group of this host whose users may do what root may, as with Docker's group.")
     var adminGroup: String?
     @Option(help: "Another domain in which the names of containers are found, beside stellar.")
@@ -145,6 +147,7 @@ struct Server: AsyncParsableCommand {
         (flags.tlsCertificate, flags.tlsKey, flags.tlsClientCA) = (tlsCertificate, tlsKey, tlsClientCA)
         (flags.isInsecure, flags.admission, flags.joinToken) = (insecure, admission, join)
         (flags.containerAccess, flags.foreignRecords) = (containerAccess, foreignRecords)
+        flags.metadataAccess = metadataAccess
         flags.adminGroup = adminGroup
         (flags.debug, flags.logLevel, flags.logFormat) = (parent.debug, logLevel, logFormat)
         return flags

@@ -464,12 +464,19 @@ struct AppsOnManyNodesTests {
             let gossip = FakeGossip([
                 ClusterMember(name: "n1", address: "", isSelf: true), ClusterMember(name: "n2", address: ""),
             ])
-            let names = RemoteNames(own: "n1", store: first.store, directory: first.directory, gossip: gossip)
+            let names = RemoteNames(
+                own: "n1",
+                store: first.store,
+                directory: first.directory,
+                gossip: gossip,
+                book: first.reconciler.book,
+                setUnreachable: { _ in }
+            )
             names.readAll()
             #expect(first.directory.records(of: "demo.web.stellar").map(\.type) == [.a])
             #expect(first.directory.records(of: "demo.web.0.stellar").last?.value.hasPrefix("node=n2") == true)
             let members = [
-                ClusterMember(name: "n2", address: "", state: .dead),
+                ClusterMember(name: "n2", address: "", state: .dead, lastSeen: .seconds(11)),
                 ClusterMember(name: "n3", address: "", state: .left),
                 ClusterMember(name: "n4", address: "", state: .left, lastSeen: .seconds(300)),
             ]
@@ -478,6 +485,54 @@ struct AppsOnManyNodesTests {
             #expect(first.directory.records(of: "demo.web.stellar").isEmpty)
             first.directory.setUnavailable([])
             #expect(!first.directory.records(of: "demo.web.stellar").isEmpty)
+        }
+    }
+
+    @Test func theLastReplicaOnADownNodeStaysWhileItIsReachableAndWanted() async throws {
+        try await FakeNodes.with(["n1", "n2"]) { nodes in
+            let first = try nodes["n1"]
+            var pinned = app
+            pinned.services[0].node = "n2"
+            pinned.services[0].replicas = 1
+            try await first.apps.create(pinned) { _ in }
+            try await first.store.write([
+                StoreChange(StoreBucket.network, NetworkKeys.subnet("n2"), Array("172.16.4.0/22".utf8))
+            ])
+            /// The number of serving replicas when only `responding` refuses connections and the rest is silent.
+            func serving(
+                _ state: ClusterMember.State,
+                for seconds: Int,
+                responding: String?
+            ) async -> Int {
+                let member = ClusterMember(
+                    name: "n2",
+                    address: "10.0.0.2:7946",
+                    state: state,
+                    lastSeen: .seconds(seconds)
+                )
+                let names = RemoteNames(
+                    own: "n1",
+                    store: first.store,
+                    directory: first.directory,
+                    gossip: FakeGossip([member]),
+                    book: first.reconciler.book,
+                    setUnreachable: { #expect($0.map(\.description) == (responding == nil ? ["172.16.4.0/22"] : [])) },
+                    probe: { $0 == responding ? .refused : .noResponse }
+                )
+                let id = ContainerID(app: "demo", service: "web", replica: 0)
+                first.directory.set(id, on: "n2", Replica(address: IPv4Address(172, 16, 4, 2)))
+                await names.refresh()
+                return first.directory.serving()["demo.web"]?.count ?? 0
+            }
+            for state in [ClusterMember.State.dead, .left] {
+                #expect(await serving(state, for: 1, responding: nil) == 0)
+                #expect(await serving(state, for: 600, responding: "10.0.0.2:7946") == 1)
+                // A firewall blocks gossip but not the containers' network.
+                #expect(await serving(state, for: 600, responding: "172.16.4.1:7946") == 1)
+            }
+            // The node cannot stop the replica of a deleted app while its daemon is down.
+            try await first.apps.delete("demo") { _ in }
+            #expect(await serving(.dead, for: 600, responding: "10.0.0.2:7946") == 0)
         }
     }
 }

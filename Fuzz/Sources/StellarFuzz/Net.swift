@@ -115,6 +115,7 @@ private func fuzzForwarding(
         _ = try? NetlinkAcknowledgement(message)
         _ = try? NetlinkParser.attributes(in: message.payload)
         _ = try? ConnectionTracking.Flow(message.payload)
+        _ = HostConnections.socket(in: message.payload)
         _ = try? Link(message)
         _ = try? InterfaceAddress(message)
         _ = try? Neighbour(message)

@@ -2,24 +2,32 @@ import Glibc
 import NIOCore
 import NIOPosix
 
-/// Whether a machine is there whose daemon is not: its kernel refuses a connection at once.
-enum HostPresence {
-    /// The names of a lost machine are not to stay for much longer.
-    private static let limit = TimeAmount.milliseconds(300)
+/// The result of a TCP connection attempt, which shows whether a machine or a replica is still up without its daemon.
+enum HostPresence: Sendable {
+    case accepted
+    /// The machine is up, but nothing listens on the port.
+    case refused
+    case noResponse
 
-    /// - Parameter address: `host:port` where the daemon listened.
-    static func responds(_ address: String) async -> Bool {
+    /// The second attempt allows for a lost packet or a slow network.
+    private static let timeouts: [TimeAmount] = [.milliseconds(300), .seconds(1)]
+
+    /// Opens a connection and closes it again.
+    ///
+    /// - Parameter address: An IP address and a port, as `host:port`.
+    static func probe(_ address: String) async -> HostPresence {
         guard let place = HostPort(address), let socket = try? SocketAddress(ipAddress: place.host, port: place.port)
-        else {
-            return false
+        else { return .noResponse }
+        for timeout in timeouts where !Task.isCancelled {
+            do {
+                let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                    .connectTimeout(timeout).connect(to: socket).get()
+                channel.close(promise: nil)
+                return .accepted
+            } catch {
+                if (error as? IOError)?.errnoCode == ECONNREFUSED { return .refused }
+            }
         }
-        do {
-            let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton).connectTimeout(limit)
-                .connect(to: socket).get()
-            channel.close(promise: nil)
-            return true
-        } catch {
-            return (error as? IOError)?.errnoCode == ECONNREFUSED
-        }
+        return .noResponse
     }
 }

@@ -1,8 +1,14 @@
 import StellarCore
+import StellarNet
 import StellarRPC
 import StellarStore
 
-/// The names of the containers of other nodes, from the facts of those nodes; without those of dead nodes.
+/// Keeps the ``ServiceDirectory`` up to date with the replicas of other nodes.
+///
+/// Gossip reports a node as dead whether it lost power or only its daemon stopped, so this type probes the machine:
+/// - If the machine does not respond, its replicas are removed and connections to them are rejected.
+/// - If it responds, its replicas stay for a grace period. After that their status is too old to trust, and a replica stays
+///   only while its service has no replica on a working node and it still accepts connections.
 struct RemoteNames: Sendable {
     /// A daemon that is replaced by a later version is away for seconds, and its containers go on. One that left and
     /// does not come back has likely been shut down with its machine.
@@ -16,8 +22,11 @@ struct RemoteNames: Sendable {
     var store: any StorePort
     var directory: ServiceDirectory
     var gossip: any GossipPort
-    /// Whether the machine of a node responds, which is dead in gossip: `host:port` of its gossip.
-    var responds: @Sendable (String) async -> Bool = HostPresence.responds
+    var book: LiveAppBook
+    /// Receives the subnets of all nodes whose machines do not respond.
+    var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
+    /// Tries to connect to `host:port`.
+    var probe: @Sendable (String) async -> HostPresence = HostPresence.probe
 
     func run() async {
         let news = store.changes(in: StoreBucket.nodes)
@@ -38,6 +47,8 @@ struct RemoteNames: Sendable {
                 }
             }
         }
+        // Nothing would lift the rejection if a node came back while this daemon is stopped.
+        await setUnreachable([])
     }
 
     func readAll() {
@@ -55,24 +66,66 @@ struct RemoteNames: Sendable {
     }
 
     func refresh() async {
-        let members = await gossip.members()
-        let crashed = members.filter { !$0.isSelf && $0.state == .dead && $0.lastSeen <= Self.crashGrace }
-        let present = await withTaskGroup(of: String?.self) { group in
-            for member in crashed { group.addTask { await responds(member.address) ? member.name : nil } }
-            return await group.reduce(into: Set<String>()) { if let name = $1 { $0.insert(name) } }
+        let down = await downMembers()
+        let claims = down.isEmpty ? [] : SubnetTable(store.subnetClaims).standing
+        let silent = await Self.select(from: down) { member in
+            await !responds(member, gateway: claims.first { $0.node == member.name }?.subnet.gateway)
         }
-        directory.setUnavailable(Self.unavailable(members).subtracting(present))
+        // A node may have come back during the probes.
+        let stillDown = down.isEmpty ? [] : await downMembers()
+        let unreachable = Set(silent.map(\.name)).intersection(stillDown.map(\.name))
+        let unavailable = Self.unavailable(stillDown).union(unreachable)
+        let candidates = directory.lastReplicas(on: unavailable).filter { !unreachable.contains($0.node) }
+        let kept = await Self.select(from: candidates) { await canServe($0) }
+        // Cancelled probes look like a node that does not respond.
+        guard !Task.isCancelled else { return }
+        directory.setUnavailable(unavailable, keeping: Set(kept))
         directory.restoreUnreported(now: .now)
+        await setUnreachable(claims.filter { unreachable.contains($0.node) }.map(\.subnet))
     }
 
-    /// Whose containers are not to be found by name, unless their machines respond.
+    private func downMembers() async -> [ClusterMember] {
+        await gossip.members().filter { !$0.isSelf && ($0.state == .dead || $0.state == .left) }
+    }
+
+    /// Whether the node's machine is up. Its gateway still responds if a firewall only blocks traffic between the daemons.
+    private func responds(_ member: ClusterMember, gateway: IPv4Address?) async -> Bool {
+        var addresses = [member.address]
+        if let gateway, let port = HostPort(member.address)?.port { addresses.append("\(gateway):\(port)") }
+        return await !Self.select(from: addresses) { await probe($0) != .noResponse }.isEmpty
+    }
+
+    /// Whether the replica should still run on its node and accepts connections. One without a TCP port cannot be tested.
+    private func canServe(_ location: ServiceDirectory.Location) async -> Bool {
+        let slots = book.current.apps[location.id.app]?.slots(on: location.node) ?? []
+        guard let service = slots.first(where: { $0.id == location.id })?.service,
+            let replica = directory.replica(location.id, on: location.node)
+        else { return false }
+        let endpoints = replica.endpoints.filter { $0.protocol != Endpoint.Kind.udp.rawValue }.map(\.port)
+        let ports = Set(endpoints + service.ports.filter { $0.transport == .tcp }.map(\.containerPort))
+        let open = await Self.select(from: Array(ports)) { await probe("\(replica.address):\($0)") == .accepted }
+        return ports.isEmpty || !open.isEmpty
+    }
+
+    /// Tests all items concurrently, and returns those that pass, in any order.
+    private static func select<Item: Sendable>(
+        from items: [Item],
+        where test: @escaping @Sendable (Item) async -> Bool
+    ) async -> [Item] {
+        await withTaskGroup(of: Item?.self) { group in
+            for item in items { group.addTask { await test(item) ? item : nil } }
+            return await group.reduce(into: [Item]()) { if let item = $1 { $0.append(item) } }
+        }
+    }
+
+    /// The nodes whose daemons have been down for longer than the grace period.
     static func unavailable(_ members: [ClusterMember]) -> Set<String> {
         Set(
             members.filter { member in
                 guard !member.isSelf else { return false }
                 switch member.state {
                 case .alive, .suspect: return false
-                case .dead: return true
+                case .dead: return member.lastSeen > crashGrace
                 case .left: return member.lastSeen > leaveGrace
                 }
             }.map(\.name)

@@ -87,6 +87,7 @@ struct ConfigurationMember: Sendable {
         ConfigurationMember("AllowedRuntimes", .strings(\.allowedRuntimes)),
         ConfigurationMember("AllowedMounts", .strings(\.allowedMounts)),
         ConfigurationMember("ContainerAccess", .bool(\.containerAccess)),
+        ConfigurationMember("MetadataAccess", .bool(\.metadataAccess)),
         ConfigurationMember("AdminGroup", .string(\.adminGroup)),
         ConfigurationMember("Domain", .string(\.domain)),
         ConfigurationMember("ForeignRecords", .bool(\.foreignRecords)),

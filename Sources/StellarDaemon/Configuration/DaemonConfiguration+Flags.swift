@@ -37,6 +37,7 @@ extension DaemonConfiguration {
         if !flags.registryHostsDirectories.isEmpty { registryHostsDirectories = flags.registryHostsDirectories }
         if !flags.nameserverClients.isEmpty { nameserverClients = flags.nameserverClients }
         if flags.containerAccess { containerAccess = true }
+        if flags.metadataAccess { metadataAccess = true }
         set(flags.adminGroup, \.adminGroup)
         if flags.foreignRecords { foreignRecords = true }
         if flags.isInsecure { security = .none }

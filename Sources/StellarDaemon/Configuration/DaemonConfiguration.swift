@@ -63,6 +63,8 @@ package struct DaemonConfiguration: Sendable, Hashable {
     package var allowedMounts: [String] = []
     /// Containers may use the API and the gossip of nodes: with either they can run anything on any node.
     package var containerAccess = false
+    /// Whether containers may reach the cloud's metadata service (169.254.0.0/16).
+    package var metadataAccess = false
     /// Users of this group of the host may do what root may; empty for none.
     package var adminGroup = ""
     /// Another domain in which the names of containers are found, beside `stellar`; empty for none.

@@ -86,6 +86,8 @@ package struct ServerFlags: Sendable, Hashable {
     package var tlsClientCA: String?
     /// Containers may use the API and the gossip of nodes.
     package var containerAccess = false
+    /// Whether containers may reach the cloud's metadata service (169.254.0.0/16).
+    package var metadataAccess = false
     /// Its users may do what root may.
     package var adminGroup: String?
     /// Another domain of the names of containers.

@@ -1,3 +1,5 @@
+import StellarNet
+
 extension Examination {
     /// Less, and an image or two fill the disk.
     private static let littleSpace: UInt64 = 2 << 30
@@ -11,7 +13,7 @@ extension Examination {
         guard isRoot else {
             return [.problem("this program does not run as root, so it cannot examine the host", "sudo stellar doctor")]
         }
-        return kernel + tools + [containerdFinding] + disks + network + [clock] + daemonFindings
+        return kernel + tools + [containerdFinding] + disks + network + firewall + [clock] + daemonFindings
     }
 
     private var kernel: [Finding] {
@@ -101,6 +103,24 @@ extension Examination {
             )
         }
         return findings
+    }
+
+    private var firewall: [Finding] {
+        let ports = [
+            Finding.ok("a firewall must allow these ports from other nodes: \(nodePorts.joined(separator: ", "))"),
+            Finding.ok("a firewall must allow these ports for web apps: \(proxyPorts.joined(separator: ", "))"),
+        ]
+        switch containerDNS {
+        case nil: return ports
+        case .answered: return ports + [.ok("DNS works from inside a container")]
+        case .noContainer: return ports + [.ok("DNS was not tested from a container: deploy an app to this node first")]
+        case .noAnswer(let container):
+            let problem = Finding.problem(
+                "DNS does not work in containers: \(container) got no answer from this node's nameserver",
+                "allow incoming UDP and TCP port 53 on interface \(bridge) in the host's firewall (nft list ruleset)"
+            )
+            return ports + [problem]
+        }
     }
 
     private var clock: Finding {

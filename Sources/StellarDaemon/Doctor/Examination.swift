@@ -1,3 +1,5 @@
+import StellarNet
+
 /// What ``HostExaminer`` has seen of a host. ``findings`` says what that means.
 struct Examination: Sendable, Hashable {
     /// An attempt to do on this host what the daemon does.
@@ -61,6 +63,13 @@ struct Examination: Sendable, Hashable {
     /// The host has firewall rules of iptables' legacy kind beside those of nftables.
     var hasBothFirewalls = false
     var isForwarding = true
+    /// nil if the daemon is not running.
+    var containerDNS: ContainerDNSCheck.Outcome?
+    /// The ports that other nodes connect to, such as `9000/tcp (API)`.
+    var nodePorts: [String] = []
+    /// The ports that clients of web apps connect to.
+    var proxyPorts: [String] = []
+    var bridge = "stellar0"
     /// The interface that other nodes reach; nil where that is not known.
     var link: Link?
     var daemon = DaemonAnswer.notRunning

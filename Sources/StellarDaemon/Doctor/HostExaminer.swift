@@ -32,11 +32,15 @@ struct HostExaminer: Sendable {
         seen.isClockSynchronized = await isClockSynchronized()
         seen.space = space()
         seen.link = link()
+        seen.bridge = configuration.bridge
+        seen.nodePorts = nodePorts()
+        seen.proxyPorts = ["\(configuration.proxyHTTPPort)/tcp", "\(configuration.proxyHTTPSPort)/tcp and udp"]
         seen.hasBothFirewalls = hasLegacyRules()
         if case .notRunning = seen.daemon {
             seen.heldPorts = heldPorts()
         } else {
             seen.isForwarding = ProcFile.read("/proc/sys/net/ipv4/ip_forward") != "0\n"
+            seen.containerDNS = await ContainerDNSCheck.run(stateDirectory: configuration.stateDirectory)
         }
         (seen.attempts, seen.containerd) = (await attempts, await containerd)
         return seen
@@ -177,6 +181,18 @@ struct HostExaminer: Sendable {
         guard let path = realpath(program, nil) else { return false }
         defer { free(path) }
         return String(cString: path).hasSuffix("nft-multi")
+    }
+
+    private func nodePorts() -> [String] {
+        let api = HostPort(configuration.grpcAddress).map { "\($0.port)/tcp (API)" }
+        let gossip = HostPort(configuration.clusterAddress).map { "\($0.port)/tcp and udp (gossip)" }
+        let overlay: String? =
+            switch configuration.overlay {
+            case .routes: nil
+            case .vxlan: "\(configuration.vxlanPort)/udp (VXLAN)"
+            case .wireguard: "\(configuration.wireguardPort)/udp (WireGuard)"
+            }
+        return [api, gossip, overlay].compactMap(\.self)
     }
 
     private func heldPorts() -> [Examination.HeldPort] {

@@ -8,6 +8,8 @@ extension NodeNetwork {
         let claims = SubnetTable(storedClaims).standing.filter { $0.node != settings.node }
         var guards = NodeGuards(own: settings.guarded, otherSubnets: claims.map(\.subnet), foreign: foreign)
         if case .wireguard = settings.overlay { guards.isEncrypted = true }
+        if case .vxlan(_, let port) = settings.overlay { guards.vxlanPort = port }
+        guards.blocksMetadata = !settings.allowsMetadata
         if let own = settings.guarded { guards.others = await otherNodes(claims.map(\.node), like: own) }
         try await host.setRules(reachable: appliedPlan?.routes.map(\.destination) ?? [], guards: guards)
     }

@@ -21,6 +21,8 @@ actor NodeNetwork {
         var overlay: OverlayMode
         /// This node's ports that containers may not use; nil allows them all ports of nodes.
         var guarded: GuardedHost?
+        /// Whether containers may reach the cloud's metadata service.
+        var allowsMetadata = false
         /// Whether peers are configured.
         var hasPeers: Bool
         /// How often it repairs the host: what was removed there is missing for this long at most. A repair costs some
@@ -125,6 +127,7 @@ actor NodeNetwork {
     func run() async {
         let claimChanges = store.changes(in: StoreBucket.network)
         let factChanges = store.changes(in: StoreBucket.nodes)
+        let losses = host.overlayLosses()
         let changed = Alarm()
         await withDiscardingTaskGroup { group in
             group.addTask { for await _ in claimChanges { changed.wake() } }
@@ -134,7 +137,7 @@ actor NodeNetwork {
             group.addTask { await self.follow(changed) }
             group.addTask { await self.reconcileUntilConfirmed() }
             group.addTask { await self.repairPeriodically() }
-            group.addTask { for await _ in self.host.overlayLosses() { await self.reconcile() } }
+            group.addTask { await self.restoreOverlay(after: losses) }
             group.addTask { await self.host.run() }
         }
     }
@@ -182,6 +185,16 @@ actor NodeNetwork {
                 guard (try? await Task.sleep(for: Self.confirmPeriod)) != nil else { return }
                 await reconcile()
             }
+        }
+    }
+
+    /// Limits the CPU time spent if another program keeps deleting the routes.
+    private static let restorePause = Duration.milliseconds(200)
+
+    private func restoreOverlay(after losses: AsyncStream<Void>) async {
+        for await _ in losses {
+            await reconcile()
+            try? await Task.sleep(for: Self.restorePause)
         }
     }
 

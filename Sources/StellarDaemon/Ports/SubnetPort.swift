@@ -37,7 +37,7 @@ protocol SubnetPort: Sendable {
     /// - Parameter earlier: the plan that was applied before.
     /// - Throws: `NetworkError`.
     func apply(_ plan: OverlayPlan, after earlier: OverlayPlan?) async throws -> Overlay.Outcome
-    /// Says when a device of the overlay is gone.
+    /// Signals when the overlay's device or routes may need to be restored.
     func overlayLosses() -> AsyncStream<Void>
     /// Sets the largest packet of the bridge and of all containers, in bytes; nil leaves it to the kernel.
     ///

@@ -1,5 +1,6 @@
 import ServiceLifecycle
 import StellarCore
+import StellarNet
 import StellarStore
 
 extension DaemonParts {
@@ -16,7 +17,14 @@ extension DaemonParts {
     /// - Returns: What runs until the daemon stops, in the order in which it starts.
     func start(_ api: APIService) throws -> [any ServiceLifecycle.Service] {
         let (store, directory, gossip) = (disk.store, disk.directory, cluster.gossip)
-        let names = RemoteNames(own: context.node.id, store: store, directory: directory, gossip: gossip)
+        let names = RemoteNames(
+            own: context.node.id,
+            store: store,
+            directory: directory,
+            gossip: gossip,
+            book: drain.book,
+            setUnreachable: { [network] in await network.network.setUnreachable($0) }
+        )
         let companions = try cluster.companions(context, store)
         let trust = StoreTrust(context.configuration, isEncrypted: cluster.keys.keyring != nil)
         // What ran when the daemon stopped likely runs: the proxy goes on with it from the first moment.

@@ -73,6 +73,7 @@ struct NetworkArea: Sendable {
             address: HostPort(configuration.advertiseAddress).flatMap { IPv4Address($0.host) },
             overlay: overlay(configuration),
             guarded: guarded(configuration),
+            allowsMetadata: configuration.metadataAccess,
             hasPeers: !configuration.peers.isEmpty
         )
     }

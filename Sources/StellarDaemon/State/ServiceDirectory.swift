@@ -33,6 +33,8 @@ final class ServiceDirectory: Sendable {
         var replicas: [String: [ContainerID: Replica]] = [:]
         /// Nodes whose replicas do not count at the moment.
         var unavailable: Set<String> = []
+        /// Replicas on unavailable nodes that count anyway.
+        var kept: Set<Location> = []
         /// Processes that are about to end, by node, until their node reports so.
         var ending: [String: [ContainerID: Ending]] = [:]
 
@@ -40,6 +42,10 @@ final class ServiceDirectory: Sendable {
         var serving: [String: [Place: Replica]] = [:]
         /// The services that changed since a reader asked last.
         var changed: [Reader: Set<String>] = [:]
+
+        func counts(_ id: ContainerID, on node: String) -> Bool {
+            !unavailable.contains(node) || kept.contains(Location(id: id, node: node))
+        }
 
         func isEnding(_ replica: Replica, _ id: ContainerID, on node: String) -> Bool {
             ending[node]?[id]?.pid == replica.pid
@@ -49,6 +55,12 @@ final class ServiceDirectory: Sendable {
     /// A replica that is on its way from one node to another may be on both.
     private struct Place: Hashable {
         var number: Int
+        var node: String
+    }
+
+    /// Identifies a replica on a particular node.
+    struct Location: Sendable, Hashable {
+        var id: ContainerID
         var node: String
     }
 
@@ -90,7 +102,7 @@ final class ServiceDirectory: Sendable {
             state.replicas[node, default: [:]][id] = replica
             // What is said of a process does not hold for the next one.
             if let ending = state.ending[node]?[id], ending.pid != replica?.pid { state.ending[node]?[id] = nil }
-            guard !state.unavailable.contains(node) else { return }
+            guard state.counts(id, on: node) else { return }
             let isEnding = replica.map { state.isEnding($0, id, on: node) } ?? false
             serve(id, on: node, isEnding ? nil : replica, &state)
         }
@@ -116,7 +128,7 @@ final class ServiceDirectory: Sendable {
             for (node, processes) in state.ending {
                 for (id, ending) in processes where ending.reportLimit <= now {
                     state.ending[node]?[id] = nil
-                    guard !state.unavailable.contains(node), let replica = state.replicas[node]?[id] else { continue }
+                    guard state.counts(id, on: node), let replica = state.replicas[node]?[id] else { continue }
                     serve(id, on: node, replica, &state)
                 }
             }
@@ -139,17 +151,35 @@ final class ServiceDirectory: Sendable {
         for (node, replicas) in others { for (id, replica) in replicas { set(id, on: node, replica) } }
     }
 
-    /// Leaves out the replicas of these nodes until the next call.
-    func setUnavailable(_ nodes: Set<String>) {
+    /// Leaves out the replicas on these nodes, except for `kept`, until the next call.
+    func setUnavailable(_ nodes: Set<String>, keeping kept: Set<Location> = []) {
         state.withLock { state in
-            for node in state.unavailable.symmetricDifference(nodes) {
-                let isUnavailable = nodes.contains(node)
+            let changed = state.unavailable.symmetricDifference(nodes)
+                .union(state.kept.symmetricDifference(kept).map(\.node))
+            state.unavailable = nodes
+            state.kept = kept
+            for node in changed {
                 for (id, replica) in state.replicas[node] ?? [:] {
-                    let isServed = !isUnavailable && !state.isEnding(replica, id, on: node)
+                    let isServed = state.counts(id, on: node) && !state.isEnding(replica, id, on: node)
                     serve(id, on: node, isServed ? replica : nil, &state)
                 }
             }
-            state.unavailable = nodes
+        }
+    }
+
+    /// The serving replicas on these nodes whose services have no serving replica on any other node.
+    func lastReplicas(on nodes: Set<String>) -> [Location] {
+        state.withLock { state in
+            var found: [Location] = []
+            for node in nodes {
+                for (id, replica) in state.replicas[node] ?? [:] where replica.isServing {
+                    let places = state.serving["\(id.app).\(id.service)"] ?? [:]
+                    if places.keys.allSatisfy({ nodes.contains($0.node) }) {
+                        found.append(Location(id: id, node: node))
+                    }
+                }
+            }
+            return found
         }
     }
 
@@ -281,8 +311,8 @@ final class ServiceDirectory: Sendable {
     private static func ofReplicas(_ state: State) -> [String: [Record]] {
         var byName: [String: [Record]] = [:]
         // A replica that is on its way from one node to another may be on both.
-        let all = state.replicas.filter { !state.unavailable.contains($0.key) }.flatMap { node, replicas in
-            replicas.map { (id: $0.key, node: node, replica: $0.value) }
+        let all = state.replicas.flatMap { node, replicas in
+            replicas.filter { state.counts($0.key, on: node) }.map { (id: $0.key, node: node, replica: $0.value) }
         }
         for (id, node, replica) in all.sorted(by: { ($0.id, $0.node) < ($1.id, $1.node) }) {
             for record in SlotRecords.all(of: id, replica, on: node) {

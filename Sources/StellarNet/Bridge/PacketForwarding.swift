@@ -4,11 +4,21 @@ import StellarCore
 enum PacketForwarding {
     private static let path = "/proc/sys/net/ipv4/ip_forward"
 
-    /// Switches it on; blocks. The CNI bridge plugin does the same with `isGateway`; done here, the node forwards before its
-    /// first container.
-    static func enable() throws {
-        guard try FileSystem.read(path) != "1\n" else { return }
-        try FileSystem.write("1\n", to: path)
+    /// Enables forwarding. Blocks.
+    ///
+    /// - Parameter record: The file that remembers the result across restarts of the daemon. Like the sysctl, it must not
+    ///   survive a reboot.
+    /// - Returns: The interfaces that existed when Stellar enabled forwarding. Empty if the host was already forwarding.
+    static func enable(record: String, in session: inout RouteSession) throws -> [String] {
+        // List the interfaces first: one that appears after another program enables forwarding must not be included.
+        let names = try session.links().filter { $0.master == nil && $0.name != "lo" }.map(\.name)
+        if try FileSystem.read(path) != "1\n" {
+            try FileSystem.replace(record, with: Array(names.sorted().joined(separator: "\n").utf8))
+            try FileSystem.write("1\n", to: path)
+        }
+        let recorded = ((try? FileSystem.read(record)) ?? "").split(separator: "\n").map(String.init)
+        // iptables gives other characters a special meaning.
+        return recorded.filter { $0.allSatisfy { $0.isLetter || $0.isNumber || "._-".contains($0) } }
     }
 }
 

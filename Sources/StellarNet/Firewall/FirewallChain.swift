@@ -14,6 +14,8 @@ struct FirewallChain: Hashable {
     /// Without a rule the chain is removed.
     var rules: [String]
     var jumps: [Jump]
+    /// Keeps the jumps after all rules of other programs, including rules that are added later.
+    var staysLast = false
 
     private func text(_ jump: Jump) -> String {
         (jump.condition.isEmpty ? "" : "\(jump.condition) ") + "-j \(name)"
@@ -23,7 +25,9 @@ struct FirewallChain: Hashable {
     func steps(from table: FirewallTables.Table) -> [String] {
         guard !rules.isEmpty else { return Self.removal(of: name, from: table) }
         let present = table.jumps(to: name)
-        let isReached = Set(present) == Set(jumps.map { "\($0.builtin) \(text($0))" }) && present.count == jumps.count
+        let isReached =
+            Set(present) == Set(jumps.map { "\($0.builtin) \(text($0))" }) && present.count == jumps.count
+            && (!staysLast || jumps.allSatisfy { isLast($0, in: table) })
         guard !isReached || table.rules(of: name) != rules else { return [] }
         // Naming a chain empties it (iptables-restore(8), --noflush), and makes it where it is missing.
         let filled = [":\(name) - [0:0]"] + rules.map { "-A \(name) \($0)" }
@@ -32,6 +36,11 @@ struct FirewallChain: Hashable {
             + jumps.map { jump in
                 jump.position.map { "-I \(jump.builtin) \($0) \(text(jump))" } ?? "-A \(jump.builtin) \(text(jump))"
             }
+    }
+
+    /// Ignores Stellar's own jumps, so that two daemons on one host do not compete for the last position.
+    private func isLast(_ jump: Jump, in table: FirewallTables.Table) -> Bool {
+        table.rules(of: jump.builtin).drop { $0 != text(jump) }.allSatisfy { $0.contains("-j STELLAR-") }
     }
 
     /// The steps that remove a chain and what leads to it; none where it does not exist.

@@ -8,5 +8,5 @@ enum FirewallWatch {
     /// `NFNLGRP_NFTABLES` of linux/netfilter/nfnetlink.h.
     private static let group: UInt32 = 7
 
-    static func changes() -> AsyncStream<Void> { KernelNews.arrivals(family: NETLINK_NETFILTER, group: group) }
+    static func changes() -> AsyncStream<Void> { KernelNews.arrivals(family: NETLINK_NETFILTER, groups: [group]) }
 }

@@ -26,7 +26,7 @@ import StellarCore
 ///     -A STELLAR-stellar0 -s 172.16.0.0/21 -o stellar0 -j ACCEPT
 ///     -A STELLAR-stellar0 -o stellar0 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
 ///
-/// Published ports have rules of their own (`NodeFirewall+Ports.swift`), and so have the ``NodeGuards``.
+/// The other rules are in `NodeFirewall+Ports.swift`, `NodeFirewall+Filter.swift` and `NodeGuards.swift`.
 ///
 /// ## Design
 /// The bridge's name is in the chain's name, so two daemons on one host have rules of their own. It is a pure function from the
@@ -43,6 +43,10 @@ struct NodeFirewall: Sendable, Hashable {
     var guards = NodeGuards()
     /// The published ports; nil leaves their rules as they are.
     var forwards: [PortForward]?
+    /// The interfaces that did not forward packets until Stellar enabled IP forwarding.
+    var closedInterfaces: [String] = []
+    /// The subnets of nodes whose machines are down.
+    var unreachable: [IPv4Subnet] = []
 
     /// One change of a table.
     struct Change: Sendable, Hashable {
@@ -74,7 +78,7 @@ struct NodeFirewall: Sendable, Hashable {
 
     /// The changes from the present rules to the wanted ones; none where they are equal.
     func changes(from saved: FirewallTables) -> [Change] {
-        let ports = portGuards.flatMap { $0.steps(from: saved.filter) }
+        let ports = (portGuards + [dnsChain, forwardChain, unreachableChain]).flatMap { $0.steps(from: saved.filter) }
         let sizes = FirewallChain(name: chain, rules: segmentSizes, jumps: [.init(builtin: "FORWARD")])
         let mangle = sizes.steps(from: saved.mangle)
         let drops = ([sourceGuard] + (forwards == nil ? [] : [loopbackGuard])).flatMap { $0.steps(from: saved.mangle) }
@@ -106,7 +110,7 @@ struct NodeFirewall: Sendable, Hashable {
 
     /// The steps that remove all rules; nil where there are none.
     func removal(from saved: FirewallTables) -> String? {
-        let names = [""] + ["own", "api", "pub", "src", "lo", "wg"].map { "-\($0)" }
+        let names = [""] + ["own", "api", "pub", "src", "lo", "wg", "dns", "fwd", "out"].map { "-\($0)" }
         let tables = [("nat", saved.nat), ("filter", saved.filter), ("mangle", saved.mangle)]
         let sections = tables.compactMap { name, table -> String? in
             let steps = names.flatMap { FirewallChain.removal(of: chain + $0, from: table) }

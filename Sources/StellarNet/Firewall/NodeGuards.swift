@@ -27,6 +27,10 @@ package struct NodeGuards: Sendable, Hashable {
     package var foreign: [ForeignNetwork]
     /// Whether packets of other nodes' containers come through WireGuard alone.
     package var isEncrypted: Bool
+    /// The UDP port of the VXLAN overlay. A container that reached it could send packets with any source address.
+    package var vxlanPort: UInt16?
+    /// Whether containers are denied access to link-local addresses, where clouds serve instance metadata and credentials.
+    package var blocksMetadata = false
 
     package init(
         own: GuardedHost? = nil,
@@ -48,17 +52,26 @@ extension NodeFirewall {
         }
     }
 
+    /// RFC 3927. Most clouds use 169.254.169.254, and some use other addresses in this range.
+    private static let linkLocal = "169.254.0.0/16"
+
     var portGuards: [FirewallChain] {
+        // For any destination: the VXLAN port is open on all addresses of a node, not only on the advertised one.
+        let vxlan =
+            guards.vxlanPort.map { ["-p udp -m udp --dport \($0) -j REJECT --reject-with icmp-port-unreachable"] } ?? []
+        let metadata =
+            guards.blocksMetadata ? ["-d \(Self.linkLocal) -j REJECT --reject-with icmp-admin-prohibited"] : []
+        let own = (guards.own?.rules("") ?? []) + vxlan
         let sources = ["-i \(bridge)"] + IPv4Subnet.merged(guards.otherSubnets).map { "-s \($0)" }
         return [
             FirewallChain(
                 name: "\(chain)-own",
-                rules: guards.own.map { exceptions + $0.rules("") } ?? [],
+                rules: own.isEmpty ? [] : exceptions + own,
                 jumps: sources.map { .init(builtin: "INPUT", condition: $0, position: 1) }
             ),
             FirewallChain(
                 name: "\(chain)-api",
-                rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") },
+                rules: guards.others.flatMap { $0.rules("-d \($0.address)/32 ") } + vxlan + metadata,
                 jumps: [.init(builtin: "FORWARD", condition: "-i \(bridge) -m conntrack --ctstate NEW", position: 1)]
             ),
         ]

@@ -8,29 +8,30 @@ enum KernelNews {
     /// Larger than any datagram of these groups.
     private static let bufferBytes = 64 << 10
 
-    /// Says when a datagram of the group arrives that matches. Several may be one element. Ends where the kernel cannot report,
+    /// Says when a datagram of one of the groups arrives that matches. Several may be one element. Ends where the kernel cannot report,
     /// and when the task is cancelled.
     static func arrivals(
         family: Int32,
-        group: UInt32,
+        groups: [UInt32],
         where isWanted: @escaping @Sendable ([UInt8]) -> Bool = { _ in true }
     ) -> AsyncStream<Void> {
         let (stream, continuation) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
-        let socket = CStellar_netlink_group(family, group)
-        guard socket >= 0 else {
-            continuation.finish()
-            return stream
-        }
-        let channel = NIOPipeBootstrap(group: MultiThreadedEventLoopGroup.singleton)
-            .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: bufferBytes))
-            .channelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture {
-                    try channel.pipeline.syncOperations.addHandler(NewsHandler(continuation, isWanted))
+        let sockets = groups.map { CStellar_netlink_group(family, $0) }.filter { $0 >= 0 }
+        if sockets.isEmpty { continuation.finish() }
+        let channels = sockets.map { socket in
+            NIOPipeBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                .channelOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: bufferBytes))
+                .channelInitializer { channel in
+                    channel.eventLoop.makeCompletedFuture {
+                        try channel.pipeline.syncOperations.addHandler(NewsHandler(continuation, isWanted))
+                    }
                 }
-            }
-            .takingOwnershipOfDescriptor(input: socket)
-        channel.whenFailure { _ in continuation.finish() }
-        continuation.onTermination = { _ in channel.whenSuccess { $0.close(promise: nil) } }
+                .takingOwnershipOfDescriptor(input: socket)
+        }
+        for channel in channels { channel.whenFailure { _ in continuation.finish() } }
+        continuation.onTermination = { _ in
+            for channel in channels { channel.whenSuccess { $0.close(promise: nil) } }
+        }
         return stream
     }
 }

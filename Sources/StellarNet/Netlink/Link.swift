@@ -145,6 +145,19 @@ enum LinkRequest {
         return message
     }
 
+    /// `sysctl net.ipv4.conf.NAME.arp_notify=1`
+    static func enableARPNotify(_ index: Int32) -> NetlinkMessageBuilder {
+        // `AF_INET`, and `IPV4_DEVCONF_ARP_NOTIFY` in linux/ip.h.
+        let (family, setting) = (2, 22)
+        var message = information(Int(RTM_NEWLINK), index: index)
+        message.nested(Int(IFLA_AF_SPEC)) { families in
+            families.nested(family) { inet in
+                inet.nested(Int(IFLA_INET_CONF)) { $0.attribute(setting, number: UInt32(1)) }
+            }
+        }
+        return message
+    }
+
     /// `ip link del dev INDEX`
     static func delete(_ index: Int32) -> NetlinkMessageBuilder {
         information(Int(RTM_DELLINK), index: index)

@@ -51,7 +51,7 @@ package struct Route: Sendable, Hashable {
 
     /// nil for other families, tables and kinds of route.
     init?(_ message: NetlinkMessage) throws(NetlinkFormatError) {
-        guard message.header.type == RTM_NEWROUTE else { return nil }
+        guard message.header.type == RTM_NEWROUTE || message.header.type == RTM_DELROUTE else { return nil }
         var reader = NetlinkReader(message.payload)
         guard try reader.next(UInt8.self) == UInt8(AF_INET) else { return nil }
         let prefix = Int(try reader.next(UInt8.self))

@@ -67,16 +67,24 @@ extension Overlay {
         return true
     }
 
-    /// `RTNLGRP_LINK` of linux/rtnetlink.h.
-    private static let linkGroup: UInt32 = 1
+    /// `RTNLGRP_LINK` and `RTNLGRP_IPV4_ROUTE` in linux/rtnetlink.h.
+    private static let watchedGroups: [UInt32] = [1, 7]
 
-    /// Says when a device of the overlay is gone: removed by hand, or with its process.
+    /// Signals when the overlay's device or routes may need to be restored.
+    ///
+    /// The kernel sends no notification for routes that it removes because an interface went down or lost its address. They
+    /// can be added again once the interface's own route is back, so that is a signal too.
     package func losses() -> AsyncStream<Void> {
         let names = Set(deviceNames)
-        return KernelNews.arrivals(family: NETLINK_ROUTE, group: Self.linkGroup) { datagram in
+        return KernelNews.arrivals(family: NETLINK_ROUTE, groups: Self.watchedGroups) { datagram in
             let messages = (try? NetlinkParser.messages(in: datagram[...])) ?? []
             return messages.contains { message in
-                message.header.type == RTM_DELLINK && (try? Link(message)).map { names.contains($0.name) } ?? false
+                if let link = try? Link(message) {
+                    return names.contains(link.name) && (message.header.type == RTM_DELLINK || !link.isUp)
+                }
+                guard let route = try? Route(message) else { return false }
+                let isOurs = route.origin == OverlayState.origin
+                return message.header.type == RTM_DELROUTE ? isOurs : !isOurs && route.gateway == nil
             }
         }
     }

@@ -219,11 +219,13 @@ package final class StellarHost {
         let chain = "STELLAR-\(bridge)"
         for table in ["nat", "filter", "mangle"] {
             let listed = try? await ChildProcess.run("iptables", ["-t", table, "-S"]).output
-            for line in (listed ?? "").split(separator: "\n") where line.hasSuffix(" -j \(chain)") {
-                let rule = line.split(separator: " ").dropFirst().map(String.init)
-                _ = try? await ChildProcess.run("iptables", ["-t", table, "-D"] + rule)
+            let lines = (listed ?? "").split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
+            // Declarations (-N) come before the jumps (-A), and both end with the chain's name.
+            for words in lines.reversed() {
+                guard let name = words.last, name == chain || name.hasPrefix("\(chain)-") else { continue }
+                let steps = words[0] == "-N" ? [["-F", name], ["-X", name]] : [["-D"] + words.dropFirst()]
+                for step in steps { _ = try? await ChildProcess.run("iptables", ["-t", table] + step) }
             }
-            for step in ["-F", "-X"] { _ = try? await ChildProcess.run("iptables", ["-t", table, step, chain]) }
         }
     }
 }

@@ -44,7 +44,7 @@ struct NodeFirewallTests {
         var rules = try firewall()
         rules.guards.own = GuardedHost(address: IPv4Address(10, 0, 0, 1), apiPort: 9000, gossipPort: 7946)
         rules.guards.others = [GuardedHost(address: IPv4Address(10, 0, 0, 2), apiPort: 9001, gossipPort: 7946)]
-        let changes = rules.changes(from: FirewallTables(Self.whole)).filter { !$0.isOptional }
+        let changes = rules.changes(from: FirewallTables(Self.whole + Self.filter)).filter { !$0.isOptional }
         let text = try #require(changes.first?.text)
         #expect(
             text == """
@@ -157,7 +157,7 @@ struct NodeFirewallTests {
 
     /// It is a change by itself: a kernel may lack the module.
     @Test func segmentSizesFollowTheSmallestPacket() throws {
-        let changes = try firewall().changes(from: FirewallTables(Self.whole))
+        let changes = try firewall().changes(from: FirewallTables(Self.whole + Self.filter))
         #expect(changes.map(\.isOptional) == [true])
         let text = try #require(changes.first?.text)
         #expect(text.contains("-A FORWARD -j STELLAR-stellar0\n"))
@@ -167,7 +167,7 @@ struct NodeFirewallTests {
             ":STELLAR-stellar0 - [0:0]\n",
             with: ":FORWARD ACCEPT [0:0]\n:STELLAR-stellar0 - [0:0]\n"
         )
-        #expect(try firewall().changes(from: FirewallTables(Self.whole + "\n" + saved)).isEmpty)
+        #expect(try firewall().changes(from: FirewallTables(Self.whole + Self.filter + saved)).isEmpty)
     }
 
     /// The output of `iptables-save` on a host with Docker and a daemon of ours, from iptables 1.8.9.
@@ -200,6 +200,33 @@ struct NodeFirewallTests {
         -A STELLAR-stellar0 -j MASQUERADE
         COMMIT
         """#
+
+    /// The chains for DNS and forwarded traffic, to append to ``whole``.
+    private static let filter = """
+
+        *filter
+        :STELLAR-stellar0-dns - [0:0]
+        :STELLAR-stellar0-fwd - [0:0]
+        -A INPUT -i stellar0 -j STELLAR-stellar0-dns
+        -A FORWARD -j STELLAR-stellar0-fwd
+        -A STELLAR-stellar0-dns -d 172.16.0.1/32 -p udp -m udp --dport 53 -j ACCEPT
+        -A STELLAR-stellar0-dns -d 172.16.0.1/32 -p tcp -m tcp --dport 53 -j ACCEPT
+        -A STELLAR-stellar0-fwd -m conntrack --ctstate RELATED,ESTABLISHED,DNAT -j RETURN
+        -A STELLAR-stellar0-fwd -i stellar0 -j RETURN
+        -A STELLAR-stellar0-fwd -s 172.16.0.0/12 -j RETURN
+        -A STELLAR-stellar0-fwd -o stellar0 -j DROP
+        COMMIT
+
+        """
+
+    @Test func theForwardChainMovesBehindRulesOfOtherPrograms() throws {
+        func steps(after rule: String) throws -> [String] {
+            try firewall().forwardChain.steps(from: FirewallTables(Self.filter + rule).filter)
+        }
+        let jump = "FORWARD -j STELLAR-stellar0-fwd"
+        #expect(try steps(after: "-A FORWARD -i wg0 -j ACCEPT").suffix(2) == ["-D \(jump)", "-A \(jump)"])
+        #expect(try steps(after: "-A FORWARD -j STELLAR-stellar1-fwd").isEmpty)
+    }
 
     private static let natOfOurs = """
         *nat

@@ -1,0 +1,57 @@
+import CStellarLinux
+import Glibc
+import StellarCore
+
+/// Queries the node's nameserver from a container's network namespace, so that the query passes through the host's firewall.
+package enum ContainerDNSCheck {
+    /// The result of the check.
+    package enum Outcome: Sendable, Hashable {
+        case answered
+        case noAnswer(container: String)
+        /// No container on this node has a network.
+        case noContainer
+    }
+
+    private static let attempts = 3
+    private static let timeoutMilliseconds: UInt32 = 1000
+    /// A query for the SOA record of `stellar`, which needs no upstream server (RFC 1035, section 4.1).
+    private static let query: [UInt8] =
+        [0, 1, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 7] + Array("stellar".utf8) + [0, 0, 6, 0, 1]
+
+    /// Runs the check over UDP from one of the node's containers. Takes up to three seconds.
+    package static func run(stateDirectory: String) async -> Outcome {
+        let outcome = try? await BlockingThreads.run { () -> Outcome in
+            for id in try FileSystem.names(in: "\(stateDirectory)/ns").sorted() {
+                let namespace = "\(stateDirectory)/ns/\(id)/net"
+                guard var session = try? RouteSession(namespace: namespace),
+                    let gateway = try session.routes().compactMap(\.gateway).first
+                else { continue }
+                return try answers(gateway, from: namespace) ? .answered : .noAnswer(container: id)
+            }
+            return .noContainer
+        }
+        return outcome ?? .noContainer
+    }
+
+    private static func answers(_ server: IPv4Address, from namespace: String) throws -> Bool {
+        let socket = try SystemCallError.check(
+            CStellar_netns_socket(namespace, AF_INET, Int32(SOCK_DGRAM.rawValue), 0),
+            "open a socket in \(namespace)"
+        )
+        defer { close(socket) }
+        _ = CStellar_socket_timeout(socket, timeoutMilliseconds)
+        var address = sockaddr_in()
+        address.sin_family = sa_family_t(AF_INET)
+        address.sin_port = UInt16(53).bigEndian
+        address.sin_addr.s_addr = server.rawValue.bigEndian
+        let status = withUnsafeBytes(of: address) {
+            connect(socket, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count))
+        }
+        guard status == 0 else { return false }
+        var byte: UInt8 = 0
+        for _ in 0..<attempts where send(socket, query, query.count, 0) > 0 {
+            if recv(socket, &byte, 1, 0) > 0 { return true }
+        }
+        return false
+    }
+}
