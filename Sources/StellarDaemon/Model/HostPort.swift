@@ -1,4 +1,5 @@
 import Glibc
+import StellarCore
 
 /// `host:port`, `[v6]:port`, or a bare host where a port is understood.
 struct HostPort: Sendable, Hashable, CustomStringConvertible {
@@ -23,6 +24,8 @@ struct HostPort: Sendable, Hashable, CustomStringConvertible {
         }
         if host.first == "[", host.last == "]" {
             host = host.dropFirst().dropLast()
+            // A dual-stack socket reports its IPv4 peers in this form.
+            if host.hasPrefix("::ffff:"), IPv4Address(String(host.dropFirst(7))) != nil { host = host.dropFirst(7) }
         } else if host.contains(":") {
             return nil
         }

@@ -47,7 +47,7 @@ package enum SocketOwner {
             try reader.skip(12)  // expiry, both queues
             let user = try reader.next(UInt32.self)
             let inode = try reader.next(UInt32.self)
-            return family == ends.family && found == ends.bytes && inode != 0 ? user : nil
+            return SocketEnds(family: family, bytes: found).unmapped == ends && inode != 0 ? user : nil
         } catch {
             return nil
         }
@@ -63,6 +63,24 @@ struct SocketEnds: Hashable {
     /// In network order.
     var bytes: [UInt8]
 
+    /// The prefix of an IPv4 address in IPv6 form (RFC 4291, section 2.5.5.2).
+    private static let mappedPrefix: [UInt8] = [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff]
+
+    init(family: UInt8, bytes: [UInt8]) {
+        self.family = family
+        self.bytes = bytes
+    }
+
+    /// The ends of a dual-stack socket that carries IPv4, as those of an IPv4 socket. Other ends are unchanged.
+    var unmapped: SocketEnds {
+        guard family == UInt8(AF_INET6), bytes.count == Self.byteCount else { return self }
+        let addresses = [bytes[4..<20], bytes[20..<36]]
+        guard addresses.allSatisfy({ $0.starts(with: Self.mappedPrefix) }) else { return self }
+        var result = Array(bytes.prefix(4))
+        for address in addresses { result += Array(address.suffix(4)) + [UInt8](repeating: 0, count: 12) }
+        return SocketEnds(family: UInt8(AF_INET), bytes: result)
+    }
+
     /// nil unless both are `HOST:PORT` with addresses of one family.
     init?(local: String, remote: String) {
         guard let local = Self.end(local), let remote = Self.end(remote), local.address.count == remote.address.count
@@ -72,7 +90,7 @@ struct SocketEnds: Hashable {
         bytes = local.port + remote.port + local.address + padding + remote.address + padding
     }
 
-    /// An IPv4 address in an IPv6 one is IPv4 to the client (RFC 4291, section 2.5.5.2).
+    /// Parses `HOST:PORT`. An IPv4-mapped address is returned as IPv4.
     private static func end(_ text: String) -> (address: [UInt8], port: [UInt8])? {
         guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else {
             return nil
@@ -82,7 +100,7 @@ struct SocketEnds: Hashable {
         let ports = [UInt8(port >> 8), UInt8(port & 0xff)]
         if inet_pton(AF_INET, host, &bytes) == 1 { return (Array(bytes.prefix(4)), ports) }
         guard inet_pton(AF_INET6, host, &bytes) == 1 else { return nil }
-        let isMapped = bytes.prefix(12) == [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff]
+        let isMapped = bytes.starts(with: mappedPrefix)
         return (isMapped ? Array(bytes.suffix(4)) : bytes, ports)
     }
 }
