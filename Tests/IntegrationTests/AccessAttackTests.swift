@@ -121,6 +121,21 @@ struct AccessAttackTests {
         }
     }
 
+    @Test func aNeighbourOnAPublicNetworkWaitsUnlessTheWindowIsOpenedByHand() async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (node, neighbour) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.move(to: "203.0.113.1")
+            try await neighbour.move(to: "203.0.113.2")
+            try await node.start()
+            neighbour.flags = ["--peer", node.address]
+            try neighbour.launch()
+            try await eventually("it waits") { neighbour.logs("waiting to be admitted") ? true : nil }
+            #expect(try await node.sctl("cluster", "admission").contains("closed"))
+            try await node.sctl("cluster", "admission", "open", "1m")
+            try await neighbour.responds()
+        }
+    }
+
     @Test func aLoginForSomeAppsTouchesNoOthers() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
@@ -177,8 +192,10 @@ struct AccessAttackTests {
             func grant() async throws -> String {
                 try laptop.file("eve", await first.sctl("cluster", "access", "grant", "eve", "--role", "view"))
             }
-            let rewritten = try await ChildProcess.check("python3", ["-c", Self.rewrite, grant()])
-            #expect(try await sctl(on: laptop, "login", laptop.file("other", rewritten)).status == 0)
+            let login = try await grant()
+            let rewritten = try laptop.file("other", await ChildProcess.check("python3", ["-c", Self.rewrite, login]))
+            #expect(try await sctl(on: laptop, "login", rewritten).status == Self.refused)
+            #expect(try await sctl(on: laptop, "login", login).status == 0)
             let open = try await followEvents(on: laptop)
             defer { open.kill() }
             try await eventually("another node revokes it") {
@@ -188,6 +205,46 @@ struct AccessAttackTests {
             #expect(try String(contentsOfFile: open.log, encoding: .utf8).contains("your access has ended"))
             #expect(try await sctl(on: laptop, "cluster", "nodes").status == Self.refused)
             #expect(try await sctl(on: laptop, "login", grant()).status == 0)
+        }
+    }
+
+    @Test func aRemovedNodeSignsNothingThatIsAccepted() async throws {
+        try await StellarCluster.with(2) { cluster in
+            try await cluster.form()
+            let (node, thief) = (cluster.nodes[0], cluster.nodes[1])
+            let login = try thief.file(
+                "alice",
+                await node.sctl("cluster", "access", "grant", "alice", "--role", "admin")
+            )
+            func call(with file: String, _ arguments: String...) async throws -> ChildProcess.Result {
+                let connection = ["--addr", "\(node.address):9000", "--cert", file, "--key", file, "--skip-verify"]
+                return try await thief.inside([BuiltProduct.path("sctl")] + connection + arguments)
+            }
+            await thief.stop()
+            let removal = try await node.run("cluster", "remove", thief.name)
+            #expect(removal.status == 0 && removal.errors.contains("sctl cluster rotate"), "\(removal)")
+
+            let pki = "\(thief.dataDirectory)/pki"
+            let authority = try #require(
+                CertificateAuthority(file: try String(contentsOfFile: "\(pki)/authority.pem", encoding: .utf8))
+            )
+            let own = Certificate(pem: try String(contentsOfFile: "\(pki)/node.pem", encoding: .utf8))
+            let id = try #require(own?.uris.compactMap(AccessIdentity.init).first).cluster
+            for (role, name) in [(AccessRole.admin, "eve"), (.admin, "alice"), (.node, "new"), (.node, node.name)] {
+                let key = try KeyPair()
+                let forged = try authority.issue(
+                    subject: name,
+                    uri: AccessIdentity(cluster: id, role: role, name: name).uri,
+                    isServer: role == .node,
+                    publicKey: key.publicKey,
+                    expiry: Int64(Date().timeIntervalSince1970) + 3600
+                )
+                let result = try await call(with: thief.file("forged", forged + key.pem), "cluster", "access", "list")
+                #expect(result.errors.contains("only clients that it knows"), "\(role) \(name): \(result)")
+            }
+            // The rotation ends the login that asks for it, and still reports back.
+            let rotation = try await call(with: login, "cluster", "rotate")
+            #expect(rotation.status == 0, "\(rotation)")
         }
     }
 

@@ -106,7 +106,7 @@ struct NodeKeyTests {
             // An admitted host takes the name with a new key.
             let lost = "\(second.directory)/lost"
             try await ChildProcess.check("mv", [second.dataDirectory, lost])
-            try await second.start()
+            try await second.start(approvedBy: first)
             try await call([first, second])
             let files = ["--cert", "\(lost)/pki/node.pem", "--key", "\(lost)/pki/node.key", "--skip-verify"]
             let sctl = [BuiltProduct.path("sctl"), "--addr", "\(first.address):9000", "cluster", "nodes"]

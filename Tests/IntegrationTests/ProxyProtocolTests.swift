@@ -206,6 +206,36 @@ struct ProxyProtocolTests {
         }
     }
 
+    @Test func removingANodeWithARotationReplacesTheCAOfAllProxies() async throws {
+        try await StellarCluster.with(3, containerd: .shared) { cluster in
+            let image = try await cluster.push("webapp", WebApp.image())
+            let (first, removed) = (cluster.nodes[0], cluster.nodes[2])
+            try await cluster.form()
+            try await cluster.haveRoutes()
+            try await create("web", image, [Self.endpoint("web.test")], replicas: 3, on: first)
+            func isTrusted(_ node: StellarCluster.Node, byRootOf holder: StellarCluster.Node) async throws -> Bool {
+                let root = "\(holder.dataDirectory)/proxy/storage/pki/authorities/local/root.crt"
+                let options = [
+                    "-s", "-m", "5", "--noproxy", "*", "--cacert", root, "--resolve", "web.test:443:127.0.0.1",
+                ]
+                return try await node.inside(["curl"] + options + ["https://web.test/"]).status == 0
+            }
+            for node in cluster.nodes {
+                try await eventually("the proxies share a CA") {
+                    try await isTrusted(node, byRootOf: removed) ? true : nil
+                }
+            }
+            await removed.stop()
+            try await first.sctl("cluster", "remove", "--rotate", removed.name)
+            for node in cluster.nodes.dropLast() {
+                try await eventually("\(node.name) uses the new CA") { () -> Bool? in
+                    guard try await !isTrusted(node, byRootOf: removed) else { return nil }
+                    return try await isTrusted(node, byRootOf: first) ? true : nil
+                }
+            }
+        }
+    }
+
     /// Caddy finds replicas by SRV records. Who forges those gets the requests of any host.
     @Test func nobodyForgesTheRecordsOfTheProxy() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in

@@ -25,6 +25,11 @@ struct SecuredClusterTests {
             #expect(
                 try await first.inside(["setpriv", "--reuid=65534", "--clear-groups"] + nodes).status == Self.refused
             )
+            // Python's gRPC, for example, connects to IPv4 addresses with a dual-stack socket.
+            let dualStack = nodes.map { $0.replacing(first.address, with: "[::ffff:\(first.address)]") }
+            #expect(try await first.inside(dualStack).status == 0)
+            let nobody = ["setpriv", "--reuid=65534", "--clear-groups"]
+            #expect(try await first.inside(nobody + dualStack).status == Self.refused)
             // The keys of the cluster are for root alone, and encrypt gossip.
             #expect(try await first.sctl("cluster", "keys", "list").contains("AES-256"))
         }
@@ -72,12 +77,15 @@ struct SecuredClusterTests {
                     try await first.sctl("cluster", "admission").contains("closed") == isClosed ? true : nil
                 }
             }
-            // The first hour passes. A clock that goes back opens nothing.
-            for (seconds, isClosed) in [(0, false), (3601, true), (-3600, true), (0, false)] {
+            // The first 15 minutes pass. A clock that goes back opens nothing.
+            for (seconds, isClosed) in [(0, false), (901, true), (-3600, true), (0, false)] {
                 try await first.shiftClock(by: .seconds(seconds))
                 try await window(isClosed: isClosed)
             }
+            let open = try await first.run("cluster", "health").errors
+            #expect(open.contains("admission window is open") && first.logs("admission window is open"), "\(open)")
             #expect(try await first.sctl("cluster", "admission", "close").contains("closed"))
+            #expect(try await !first.run("cluster", "health").errors.contains("admission window"))
             second.flags = ["--peer", first.address]
             try second.launch()
             let code = try await eventually("the host waits") { () -> String? in
@@ -87,7 +95,13 @@ struct SecuredClusterTests {
             #expect(try await first.sctl("cluster", "admission").contains(code))
             #expect(try await first.run("cluster", "admit", second.name, "0000-0000").status != 0)
             #expect(try await first.run("cluster", "admit", "other", code).status != 0)
-            try await first.sctl("cluster", "admit", second.name, code)
+            let row = try await first.sctl("cluster", "nodes").split(separator: "\n").last?.split(separator: " ")
+            #expect(row?.map(String.init) == [second.name, second.address, "waiting"])
+            for answer in ["", "y"] {
+                let script = "echo \(answer) | \(BuiltProduct.path("sctl")) --addr \(first.socket) cluster admit"
+                let asked = try await ChildProcess.run("sh", ["-c", script])
+                try #require(asked.errors.contains(code) && (asked.status == 0) == (answer == "y"), "\(asked)")
+            }
             try await second.responds()
 
             // From any node; for one host.
@@ -167,10 +181,12 @@ struct SecuredClusterTests {
             try await Task.sleep(for: .seconds(12))
             #expect(try await third.listed().allSatisfy { $0.node.id == third.name || $0.node.status != "alive" })
             #expect(try await second.listed().count == 2)
-            // With an empty disk it can be admitted again, under its name.
+            // With an empty disk it can join again under its name, but only with approval.
+            #expect(try await first.sctl("cluster", "admission").contains("closed"))
+            try await first.sctl("cluster", "admission", "open", "5m")
             await third.stop()
             TemporaryDirectory.remove(third.dataDirectory)
-            try await third.start()
+            try await third.start(approvedBy: first)
             try await cluster.seeEachOther()
         }
     }
@@ -251,6 +267,8 @@ struct SecuredClusterTests {
             try host.launch()
             try await eventually("the host waits") { host.logs("changing its authority") ? true : nil }
             try await first.sctl("cluster", "rotate")
+            #expect(try await first.sctl("cluster", "admission").contains("closed"))
+            try await first.sctl("cluster", "admission", "open", "5m")
             try await host.responds()
             #expect(try authorities(host) == authorities(first) && !authorities(host).contains(old))
         }

@@ -131,3 +131,16 @@ extension StellarCluster {
         }
     }
 }
+
+extension StellarCluster.Node {
+    /// Starts a daemon that has to wait for approval, and approves it on another node.
+    func start(approvedBy approver: StellarCluster.Node) async throws {
+        try launch()
+        let code = try await eventually("\(name) waits for approval") { () -> String? in
+            let rows = try await approver.sctl("cluster", "admission").split(separator: "\n")
+            return rows.map { $0.split(separator: " ") }.first { $0[0] == name }.map { String($0[1]) }
+        }
+        try await approver.sctl("cluster", "admit", name, code)
+        try await responds()
+    }
+}

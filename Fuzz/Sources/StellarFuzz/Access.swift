@@ -20,6 +20,11 @@ private let authority = try? CertificateAuthority.make(name: "fuzz")
     case 1:
         guard let identity = AccessIdentity(uri: text) else { return }
         require(AccessIdentity(uri: identity.uri) == identity, "the name in a certificate survives its URI")
+        let relayed = Requester(relayed: text, policy: PrivilegePolicy())?.relayed.flatMap(AccessIdentity.init)
+        require(
+            relayed.map { $0.role == identity.role && $0.apps == identity.apps } ?? true,
+            "a relay keeps the limits"
+        )
     case 2:
         guard let certificate = Certificate(pem: text) else { return }
         require(certificate.fingerprint.count == 32, "a certificate has a fingerprint")

@@ -81,11 +81,29 @@ public nonisolated struct HealthNodeHealth: Sendable {
   /// What works, and is likely not meant: one line each.
   public var warnings: [String] = []
 
+  /// Hosts that asked this node to join the cluster, and wait for approval.
+  public var waiting: [HealthWaitingHost] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _startedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+}
+
+public nonisolated struct HealthWaitingHost: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  public var name: String = String()
+
+  /// Without a port.
+  public var address: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 public nonisolated struct HealthPeer: Sendable {
@@ -180,7 +198,7 @@ nonisolated extension HealthInfoResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeHealth"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}os_name\0\u{3}os_version\0\u{3}started_at\0\u{1}cpus\0\u{3}memory_total\0\u{3}memory_free\0\u{3}memory_used\0\u{1}peers\0\u{2}\\\u{1}problems\0\u{1}warnings\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}os_name\0\u{3}os_version\0\u{3}started_at\0\u{1}cpus\0\u{3}memory_total\0\u{3}memory_free\0\u{3}memory_used\0\u{1}peers\0\u{2}\\\u{1}problems\0\u{1}warnings\0\u{1}waiting\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -198,6 +216,7 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 8: try { try decoder.decodeRepeatedMessageField(value: &self.peers) }()
       case 100: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
       case 101: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 102: try { try decoder.decodeRepeatedMessageField(value: &self.waiting) }()
       default: break
       }
     }
@@ -238,6 +257,9 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.warnings.isEmpty {
       try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 101)
     }
+    if !self.waiting.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.waiting, fieldNumber: 102)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -252,6 +274,42 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.peers != rhs.peers {return false}
     if lhs.problems != rhs.problems {return false}
     if lhs.warnings != rhs.warnings {return false}
+    if lhs.waiting != rhs.waiting {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension HealthWaitingHost: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".WaitingHost"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}address\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.address) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.address.isEmpty {
+      try visitor.visitSingularStringField(value: self.address, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: HealthWaitingHost, rhs: HealthWaitingHost) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.address != rhs.address {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

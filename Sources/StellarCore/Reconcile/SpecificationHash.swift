@@ -1,6 +1,6 @@
 /// A hash of the parts of a service that shape its containers.
 ///
-/// A node stores it as a label of the container. If the hash of the desired service differs, the node recreates the
+/// A node stores it with the container. If the hash of the desired service differs, the node recreates the
 /// container. The hash leaves out what can change without a new container: labels, node, replicas, mode, placement preference, time until a node is lost, availability,
 /// restart policy, update policy, health check, endpoints, ports, log limits, pull policy, drain timeout and stop grace period. The tag of an image
 /// with a digest does not count: another tag of the same image changes nothing.
@@ -37,6 +37,6 @@ package struct SpecificationHash: Sendable, Hashable, Codable, CustomStringConve
         description = fingerprint(of: AppFile.node(of: shape).text(indented: false))
     }
 
-    /// The key of the container's label.
+    /// The label in which earlier releases stored the hash.
     package static let label = "stellar.io/specification"
 }

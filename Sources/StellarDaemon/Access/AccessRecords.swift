@@ -9,24 +9,40 @@ struct AccessRecords: Sendable {
     /// Clocks of nodes differ; a window is open this much earlier than it begins.
     private static let clockTolerance: Int64 = 300
 
-    private static let windowKey = "window"
     private static let gossipKeyKey = "gossip-key"
     private static let (tokens, credentials, revoked, removed) = ("token/", "credential/", "revoked/", "removed/")
 
     var store: any StorePort
 
-    /// When the admission window closes, in seconds since 1970; nil while it is closed.
-    func windowEnd(now: Int64) -> Int64? {
-        guard let window: AccessWindow = value(Self.windowKey) else { return nil }
-        // A clock that went back opens no old window.
-        let isOpen = now >= window.start.seconds - Self.clockTolerance && now < window.end.seconds
-        return isOpen ? window.end.seconds : nil
+    /// A period in which hosts join without approval.
+    enum Window: String, CaseIterable {
+        /// Opened by `sctl cluster admission open`, for all directly connected networks.
+        case manual = "window"
+        /// Opened when the cluster is created, for private addresses only.
+        case initial = "initial-window"
     }
 
-    /// Opens the admission window from now on, or closes it.
-    func setWindow(length: Int64, now: Int64) async throws {
+    /// When the last of the windows closes, in seconds since 1970; nil if all are closed.
+    func windowEnd(of windows: [Window] = Window.allCases, now: Int64) -> Int64? {
+        windows.compactMap { kind -> Int64? in
+            guard let window: AccessWindow = value(kind.rawValue) else { return nil }
+            // A clock that jumps back must not reopen an old window.
+            let isOpen = now >= window.start.seconds - Self.clockTolerance && now < window.end.seconds
+            return isOpen ? window.end.seconds : nil
+        }.max()
+    }
+
+    /// Opens a window for `length` seconds, in place of any other.
+    func openWindow(_ kind: Window, length: Int64, now: Int64) async throws {
         let window = AccessWindow.with { ($0.start.seconds, $0.end.seconds) = (now, now + length) }
-        try await write(Self.windowKey, length > 0 ? window : nil)
+        let bytes: [UInt8] = try window.serializedBytes()
+        try await store.write(
+            Window.allCases.map { StoreChange(StoreBucket.access, $0.rawValue, $0 == kind ? bytes : nil) }
+        )
+    }
+
+    func closeWindow() async throws {
+        try await store.write(Window.allCases.map { StoreChange(StoreBucket.access, $0.rawValue, nil) })
     }
 
     /// When the gossip key was changed last, in seconds since 1970; nil where nobody knows.
@@ -74,23 +90,42 @@ struct AccessRecords: Sendable {
         store.value(StoreBucket.access, Self.revoked + fingerprint) != nil
     }
 
-    /// Whether a valid certificate counts no more.
-    ///
-    /// Its holder can write the same signature in other bytes (ECDSA's `s` and `n - s`), and so give it another fingerprint. Of a
-    /// name that was ever revoked, only the listed certificates count.
-    func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
-        let fingerprint = certificate.fingerprint
-        if isRevoked(fingerprint) { return true }
+    /// Whether a certificate was revoked, or its node removed.
+    func isRevoked(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+        if isRevoked(certificate.fingerprint) { return true }
         if owner.role == .node { return isRemoved(owner.name) || isRevoked(certificate.keyFingerprint) }
+        // An ECDSA signature has a second valid encoding, which gives a revoked certificate another fingerprint.
+        return !isListed(owner, certificate)
+            && store.entries(StoreBucket.access, prefix: Self.revoked).contains { $0.value == Array(owner.name.utf8) }
+    }
+
+    /// Whether a certificate with a valid signature is refused. A removed node still has the CA key, so a signature is not enough.
+    ///
+    /// Nodes must be listed from the first removal or revocation on. Until then only members have the CA key, and nodes that
+    /// have no list yet (a new one, or all after `cluster secure`) need each other to get it.
+    func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+        if isRevoked(owner, certificate) { return true }
+        if isListed(owner, certificate) { return false }
+        return owner.role != .node
+            || [Self.removed, Self.revoked].contains { !store.entries(StoreBucket.access, prefix: $0).isEmpty }
+    }
+
+    /// Whether `sctl cluster access list` shows a certificate. A node is listed by its key, because it renews its certificate.
+    private func isListed(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
+        let fingerprint = owner.role == .node ? certificate.keyFingerprint : certificate.fingerprint
         let key = Self.key(
             of: .with { ($0.role, $0.name, $0.fingerprint) = (owner.role.rawValue, owner.name, fingerprint) }
         )
-        if (value(key) as AccessCredential?)?.fingerprint == fingerprint { return false }
-        return store.entries(StoreBucket.access, prefix: Self.revoked).contains { $0.value == Array(owner.name.utf8) }
+        return (value(key) as AccessCredential?)?.fingerprint == fingerprint
     }
 
     /// Whether people removed a node: no node serves it or calls it, until it is admitted again.
     func isRemoved(_ node: String) -> Bool { store.value(StoreBucket.access, Self.removed + node) != nil }
+
+    /// Whether a node of this name is or was part of the cluster.
+    func knows(node: String, in cluster: String) -> Bool {
+        isRemoved(node) || !publicKeys(of: node, in: cluster).isEmpty
+    }
 
     func setRemoved(_ node: String, _ isRemoved: Bool) async throws {
         guard self.isRemoved(node) != isRemoved else { return }

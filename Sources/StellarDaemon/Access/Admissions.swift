@@ -103,8 +103,8 @@ final class Admissions: Sendable {
         let own = AccessIdentity(cluster: identity.own.cluster, role: .node, name: hello.name)
         let expiry = identity.clock.now.expiry
         let certificate = try authority.issue(own, publicKey: key, expiry: expiry)
-        try await Credentials(identity: identity, records: records).replaceKey(
-            by: AccessCredential(node: own, publicKey: key, expiry: expiry)
+        try await Credentials(identity: identity, records: records).register(
+            node: AccessCredential(node: own, publicKey: key, expiry: expiry)
         )
         let gossipKeys = await keys().map { Data($0.bytes) }
         try await responses.send(
@@ -205,13 +205,28 @@ final class Admissions: Sendable {
                 "this cluster admits hosts only with a token; make one with: sctl cluster token create"
             )
         }
-        if isOpen(for: caller) { return "admission window" }
+        if await windowAdmits(hello.name, from: caller) { return "admission window" }
         try await wait()
         return "a person, or a new admission window"
     }
 
-    private func isOpen(for caller: Caller) -> Bool {
-        mode == .window && records.windowEnd(now: WallClock.now()) != nil && isNear(caller)
+    /// Whether the admission window admits a host. It never admits a known name, because the host would take over that node.
+    private func windowAdmits(_ name: String, from caller: Caller) async -> Bool {
+        let windows = NearbyHosts.usesPrivateAddresses(caller) ? AccessRecords.Window.allCases : [.manual]
+        guard mode == .window, records.windowEnd(of: windows, now: WallClock.now()) != nil, isNear(caller) else {
+            return false
+        }
+        return await state(name) == nil && !records.knows(node: name, in: identity.own.cluster)
+    }
+
+    /// A warning for the log and `cluster health`; nil unless this node admits hosts without approval.
+    var windowWarning: String? {
+        let now = WallClock.now()
+        guard mode == .window, let end = records.windowEnd(now: now) else { return nil }
+        let networks = records.windowEnd(of: [.manual], now: now) == nil ? "private network" : "network"
+        return
+            "the admission window is open until \(WallClock.rfc3339(end)): any host on a directly connected \(networks) "
+            + "can join and control the cluster; to close it: sctl cluster admission close"
     }
 
     /// Takes one use of a token.
@@ -257,7 +272,8 @@ final class Admissions: Sendable {
         )
         let end = ContinuousClock.now + Self.waitLimit
         while ContinuousClock.now < end, !Task.isCancelled {
-            if waiting.withLock({ $0[id]?.isAdmitted == true }) || isOpen(for: caller) { return }
+            if waiting.withLock({ $0[id]?.isAdmitted == true }) { return }
+            if await windowAdmits(name, from: caller) { return }
             change.set(.now + Self.windowPeriod)
             await change.wait()
         }

@@ -27,6 +27,8 @@ struct AuthorityRotation: Sendable {
     var finished: Alarm
 
     func run() async throws {
+        // Otherwise the holder of the old key could join and get the new one.
+        try await credentials.records.closeWindow()
         let unavailable = await nodes().filter { $0.belongs && !$0.isAvailable }
         guard unavailable.isEmpty else {
             throw AccessError(

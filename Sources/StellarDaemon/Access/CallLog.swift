@@ -31,6 +31,11 @@ struct CallLog: Sendable {
         ]
         if !subject.isEmpty { metadata["about"] = "\(subject)" }
         if !isOpen { metadata["by"] = isStranger ? "unknown" : "\(caller.name)" }
+        if caller.identity?.role == .node, let uri = call.metadata[Requester.header],
+            let client = AccessIdentity(uri: uri)
+        {
+            metadata["for"] = "\(client)"
+        }
         if let error { metadata["error"] = "\(error.code): \(error.message)" }
         logger.log(level: level, error == nil ? "done" : "failed", metadata: metadata)
     }

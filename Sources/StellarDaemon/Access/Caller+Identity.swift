@@ -17,23 +17,24 @@ extension Caller {
     /// Who made the call, for people: `admin alice`, a user of this host, or an address.
     var name: String { identity?.description ?? user.map(HostUser.name(of:)) ?? address }
 
-    /// Whether its role holds for an app, a service, a replica or a volume.
-    func covers(_ name: String) -> Bool { identity?.covers(app: String(name.prefix { $0 != "." })) ?? true }
+    /// Whether the caller's role applies to an app or a part of it.
+    ///
+    /// - Parameter target: nil for an invalid name, which only an unlimited role covers.
+    func covers(_ target: Selection?) -> Bool {
+        guard let identity, !identity.apps.isEmpty else { return true }
+        return target.map { identity.covers(app: $0.app) } ?? false
+    }
 
     /// Refuses a caller whose role is limited to other apps.
     ///
-    /// - Parameter names: of apps or their parts; none means all.
+    /// - Parameter names: apps, services, replicas or volumes. Empty means all apps.
     func checkApps(_ names: [String]) throws(AccessError) {
-        guard let identity, !identity.apps.isEmpty, names.isEmpty || !names.allSatisfy(covers) else { return }
+        guard let identity, !identity.apps.isEmpty else { return }
+        let targets = names.map { Selection($0) ?? VolumeID($0).map { Selection(app: $0.replica.app) } }
+        guard targets.isEmpty || !targets.allSatisfy(covers) else { return }
         throw AccessError(
             .permissionDenied,
             "\(identity) is limited to the apps \(identity.apps.joined(separator: ", ")); name one of them"
         )
-    }
-
-    /// Runs a command for the caller, whose name is then in its record (``Requester``).
-    func requesting<Result: Sendable>(_ command: () async throws -> Result) async rethrows -> Result {
-        let name = identity?.name ?? user.flatMap { $0 == 0 ? nil : HostUser.name(of: $0) }
-        return try await Requester.$name.withValue(name ?? "", operation: command)
     }
 }

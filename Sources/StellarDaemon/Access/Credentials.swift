@@ -93,15 +93,17 @@ struct Credentials: Sendable {
         }
         let found = all(of: name, areNodes: true)
         guard isKnown || !found.isEmpty else { throw AccessError(.notFound, "there is no node \(name)") }
+        // Otherwise the host could come back under another name.
+        try await records.closeWindow()
         try await records.setRemoved(name, true)
         for credential in found { try await records.revoke(credential) }
     }
 
-    /// A new disk takes a node's name: the key of the lost one counts no longer.
-    func replaceKey(by new: AccessCredential) async throws {
+    /// Lists the key of a node that is being admitted, and revokes the earlier keys of its name.
+    func register(node new: AccessCredential) async throws {
+        // While a cluster is being secured, it must have no credentials yet. Its nodes report their keys afterwards.
+        guard !records.allCredentials().isEmpty else { return }
         let lost = all(of: new.name, areNodes: true).filter { $0.fingerprint != new.fingerprint }
-        // A node with a new name reports its key itself: a cluster that is being secured must have no credentials yet.
-        guard !lost.isEmpty else { return }
         try await records.add(new)
         for credential in lost { try await records.revoke(credential) }
     }

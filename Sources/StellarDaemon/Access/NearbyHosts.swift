@@ -11,7 +11,6 @@ enum NearbyHosts {
     ///   - own: this host's addresses.
     ///   - bridge: the one of this daemon's containers.
     static func contain(_ caller: Caller, of own: [AddressDetection.Candidate], excluding bridge: String) -> Bool {
-        func address(_ end: String) -> IPv4Address? { HostPort(end).flatMap { IPv4Address($0.host) } }
         guard let ends = caller.ends, let client = address(ends.client) else { return false }
         if let user = ends.user { return user == 0 }
         // The kernel cannot always say whose a connection is.
@@ -24,4 +23,20 @@ enum NearbyHosts {
                 && !candidate.isForContainers && candidate.subnet?.contains(client) ?? false
         }
     }
+
+    /// Whether both ends of a caller's connection have private addresses.
+    static func usesPrivateAddresses(_ caller: Caller) -> Bool {
+        caller.ends.map { isPrivate($0.client) && isPrivate($0.server) } ?? false
+    }
+
+    /// Whether the host of `HOST:PORT` is an RFC 1918 or loopback address.
+    static func isPrivate(_ end: String) -> Bool {
+        address(end).map { address in privateNetworks.contains { $0.contains(address) } } ?? false
+    }
+
+    private static let privateNetworks = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8"].compactMap {
+        IPv4Subnet($0)
+    }
+
+    private static func address(_ end: String) -> IPv4Address? { HostPort(end).flatMap { IPv4Address($0.host) } }
 }

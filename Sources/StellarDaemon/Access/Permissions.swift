@@ -2,14 +2,14 @@ import FoundationEssentials
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarSystem
 import SwiftProtobuf
 
 /// What a role allows beyond the choice of methods (``MethodAccess``): what it sees, and what it may put into an app.
 struct Permissions: Sendable {
     /// nil in an open cluster, where everyone may do everything.
     var roles: (@Sendable (Caller) -> AccessRole)?
-    /// Directories of hosts that apps of the role `deploy` may mount. What is below them may be a link of another app to anywhere.
-    var allowedMounts: [String] = []
+    var policy = PrivilegePolicy()
 
     var isOpen: Bool { roles == nil }
 
@@ -21,7 +21,7 @@ struct Permissions: Sendable {
     func shown(_ apps: [ApplicationApp], to caller: Caller) -> [ApplicationApp] {
         let isTrusted = role(caller).includes(.deploy)
         return apps.map { app in
-            guard caller.covers(app.name) else { return app.withoutSecrets.withoutOutput }
+            guard caller.covers(Selection(app: app.name)) else { return app.withoutSecrets.withoutOutput }
             return isTrusted ? app : app.withoutSecrets
         }
     }
@@ -34,24 +34,28 @@ struct Permissions: Sendable {
     func shown(_ containers: [RuntimeContainer], to caller: Caller) -> [RuntimeContainer] {
         // Once for all: it can be a query to the kernel.
         let isTrusted = role(caller).includes(.deploy)
-        return containers.map { isTrusted && caller.covers($0.id) ? $0 : $0.withoutSecrets }
+        return containers.map { isTrusted && caller.covers(Selection($0.id)) ? $0 : $0.withoutSecrets }
     }
 
-    /// Checks that an app cannot make its author root on a node, unless the author may be that.
+    /// The client that a call acts for. If another node relays the call, this is the client of that node.
     ///
-    /// - Throws: ``AccessError`` with everything that is refused.
-    func check(_ app: App, by caller: Caller) throws(AccessError) {
-        guard !role(caller).includes(.admin) else { return }
-        let problems = app.services.flatMap { service in
-            self.problems(service).map { "\(app.name).\(service.name): \($0)" }
+    /// - Throws: ``AccessError`` if the relayed identity is malformed.
+    func requester(of call: RPCServerCall) throws(AccessError) -> Requester {
+        let (caller, role) = (call.caller, role(call.caller))
+        // Only nodes may speak for others. They have every right already, so the header can only reduce access.
+        if role == .node, let uri = call.metadata[Requester.header] {
+            guard let relayed = Requester(relayed: uri, policy: policy) else {
+                throw AccessError(.invalidArgument, "invalid \(Requester.header) header")
+            }
+            return relayed
         }
-        guard !problems.isEmpty else { return }
-        throw AccessError(.permissionDenied, problems.joined(separator: "; ") + "; this needs the role admin")
+        let name = caller.identity?.name ?? caller.user.flatMap { $0 == 0 ? nil : HostUser.name(of: $0) }
+        return Requester(name: name ?? "", role: role, apps: caller.identity?.apps ?? [], policy: policy)
     }
 
-    /// The same for each form that replicas of an app have: during a rollout there are several.
-    func check(formsOf desired: DesiredApp?, by caller: Caller) throws(AccessError) {
-        for app in desired?.forms ?? [] { try check(app, by: caller) }
+    /// Runs `body` with ``Requester/current`` set to the client of a call.
+    func acting<Result>(for call: RPCServerCall, _ body: () async throws -> Result) async throws -> Result {
+        try await Requester.$current.withValue(try requester(of: call), operation: body)
     }
 
     /// Checks that an app takes no name below the wildcard host of an app that is not the caller's: it would get those requests.
@@ -59,7 +63,7 @@ struct Permissions: Sendable {
     func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(AccessError) {
         func hosts(_ app: App) -> [String] { app.services.flatMap(\.endpoints).compactMap { $0.host?.lowercased() } }
         let served = Set(others.first { $0.app.name == app.name }?.forms.flatMap(hosts) ?? [])
-        let holders = ProxyRoutes(others.filter { !caller.covers($0.app.name) }).holders
+        let holders = ProxyRoutes(others.filter { !caller.covers(Selection(app: $0.app.name)) }).holders
         for host in hosts(app) where !served.contains(host) {
             guard let holder = holders["*" + host.drop { $0 != "." }] else { continue }
             throw AccessError(
@@ -69,54 +73,6 @@ struct Permissions: Sendable {
         }
     }
 
-    /// With parameters of these names, the kernel answers or sends for a neighbour's address (ip-sysctl.rst of Linux).
-    private static let spoofing = ["proxy_arp", "proxy_ndp", "nonlocal_bind"]
-
-    private func problems(_ service: Service) -> [String] {
-        var problems: [String] = []
-        if service.privileged { problems.append("privileged") }
-        if !service.capabilities.add.isEmpty { problems.append("added capabilities") }
-        // Its author would keep the role after a revocation.
-        if service.api != nil { problems.append("api") }
-        if !service.devices.isEmpty { problems.append("devices") }
-        if service.runtime.hasSlash { problems.append("runtime \(service.runtime)") }
-        if (service.resources.outOfMemoryScore ?? 0) < 0 { problems.append("an oom_score_adj below 0") }
-        problems += service.sysctls.keys.filter { name in Self.spoofing.contains { name.contains($0) } }.sorted().map {
-            "the sysctl \($0)"
-        }
-        // The proxy runs as root, and could call the API for it.
-        if service.endpoints.contains(where: { !($0.http?.directives ?? []).isEmpty }) {
-            problems.append("directives of the proxy")
-        }
-        if service.endpoints.contains(where: { $0.http?.readsHost == true }) {
-            problems.append("files or variables of the node in settings of the proxy")
-        }
-        problems += service.mounts.filter { !isAllowed($0) }.map { mount in
-            mount.type == "bind"
-                ? "the mount of \(mount.source) (see --allowed-mount)" : "a mount of type \(mount.type)"
-        }
-        return problems
-    }
-
-    private func isAllowed(_ mount: Mount) -> Bool {
-        switch mount.type {
-        case "tmpfs", "mqueue": return Mount.operations.isDisjoint(with: mount.options)
-        case "bind":
-            let parts = mount.source.pathParts
-            return allowedMounts.contains { $0.pathParts.elementsEqual(parts) { $0.utf8.elementsEqual($1.utf8) } }
-        default: return false
-        }
-    }
-}
-
-extension Endpoint.HTTP {
-    /// Caddy replaces `{file.PATH}` and `{env.NAME}` in headers.
-    fileprivate var readsHost: Bool {
-        if case .files = certificate { return true }
-        return [headers, proxyUpstreamHeaders].joined().contains { name, value in
-            ["{file.", "{env."].contains { (name + value).utf8.contains($0.utf8) }
-        }
-    }
 }
 
 extension ApplicationApp {

@@ -13,15 +13,17 @@ extension AppCoordinator {
     func rollback(_ name: String, to id: String, _ progress: @escaping Progress) async throws -> AppVersion {
         try await rollingOut(name, .requested, progress) {
             let present = try book.current.desired(name)
-            let form = try Self.form(id, of: present, AppHistory.forms(of: name, reconciler.store))
+            let form = try self.form(id, of: present)
             var app = form.app
             for service in present.app.services where !service.isGlobal {
                 app.setReplicas(of: service.name, to: service.replicas)
             }
             let (target, images, now) = (app, form.images, reconciler.clock.unixSeconds)
+            try checkDeploy(of: target)
             try await checkOthers(target)
             var desired = present
             (desired.app, desired.images, desired.rollout) = (target, images, nil)
+            desired.isRestricted = !Requester.current.isAdmin
             desired.command = "rollback to \(form.id)"
             return try await make(desired, imagesOf: [], startsAll: true, progress) { previous, _, input in
                 try Self.changed(to: target, from: previous, images, input, now)
@@ -32,11 +34,12 @@ extension AppCoordinator {
     /// The version that ``rollback(_:to:_:)`` goes back to.
     func version(_ id: String, of name: String) async throws -> AppForm {
         await catchUp(name)
-        return try Self.form(id, of: try book.current.desired(name), AppHistory.forms(of: name, reconciler.store))
+        return try form(id, of: try book.current.desired(name))
     }
 
-    private static func form(_ id: String, of present: DesiredApp, _ forms: [AppForm]) throws -> AppForm {
-        let (name, current) = (present.app.name, AppForm.id(of: present.app, present.images))
+    private func form(_ id: String, of present: DesiredApp) throws -> AppForm {
+        let (name, current) = (present.app.name, RevisionIDs(reconciler.store).id(of: present))
+        let forms = AppHistory.forms(of: name, reconciler.store)
         guard !id.isEmpty else {
             // After a failed rollout, the form from before runs already: the one before that is meant. No form that failed is.
             let earlier = forms.drop { $0.id != current }.dropFirst().first { $0.failure.isEmpty }

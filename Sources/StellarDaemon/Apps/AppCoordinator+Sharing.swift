@@ -49,6 +49,13 @@ extension AppCoordinator {
             if let error = supersession(of: name) { throw error }
             var (desired, plan) = try await place(name, from: previous, progress) { try placing(previous, $0) }
             desired.command = intent.command
+            desired.isRestricted = intent.isRestricted
+            // Another node may have deployed the app while this command pulled images.
+            if let previous, !previous.app.hasSameSpecs(as: desired.app) {
+                try Requester.current.checkAccess(toExisting: previous)
+            } else if let previous, basis != first {
+                desired.isRestricted = previous.isRestricted
+            }
             if let error = await laterCreate(of: name) { throw error }
             // Also where it says what this node's newest record says already: another node may have a newer one.
             guard let newest = try await reconciler.commit(name, desired, after: basis) else { continue }

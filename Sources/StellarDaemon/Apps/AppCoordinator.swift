@@ -122,6 +122,7 @@ struct AppCoordinator: Sendable {
         keepingScaleOf open: Set<String> = [],
         _ progress: @escaping Progress
     ) async throws -> AppVersion {
+        try checkDeploy(of: app)
         // A person who changes their mind does not wait for the images of what they wanted before.
         if let earlier = reconciler.store.notices(of: [own.id], book.current)[app.name], earlier.desired.app != app {
             try await checkOthers(app)
@@ -139,10 +140,12 @@ struct AppCoordinator: Sendable {
             pulls.end(app.name, as: "a later create of \(app.name) replaced this one")
         }
         return try await rollingOut(app.name, .requested, progress) {
+            try checkDeploy(of: app)
             try await checkOthers(app)
             let now = reconciler.clock.unixSeconds
             var desired = book.current.apps[app.name] ?? DesiredApp(app: app, assignment: Assignment(), createdAt: now)
             (desired.app, desired.command, desired.rollout) = (app, Self.createCommand, nil)
+            desired.isRestricted = !Requester.current.isAdmin
             return try await make(desired, imagesOf: app.services, startsAll: true, progress) {
                 // People may have scaled it while the images were pulled.
                 try Self.changed(to: Self.keepingScale(of: app, open, $0).0, from: $0, $1, $2, now)
@@ -153,9 +156,11 @@ struct AppCoordinator: Sendable {
     /// Changes an app that exists, and deploys nothing: its tags mean what they meant before, and finished jobs stay finished.
     func change(keepingImages app: App, _ progress: @escaping Progress) async throws {
         _ = try await rollingOut(app.name, .noticed, progress) {
+            try checkDeploy(of: app)
             try await checkOthers(app)
             var intent = try book.current.desired(app.name)
             (intent.app, intent.command, intent.rollout) = (app, "change", nil)
+            intent.isRestricted = !Requester.current.isAdmin
             return try await apply(keepingImages: intent, progress)
         }
     }
@@ -390,8 +395,11 @@ struct AppCoordinator: Sendable {
     @discardableResult
     func delete(_ name: String, _ progress: @escaping Progress) async throws -> AppVersion? {
         let selection = try Self.selection(name)
+        // Also before the lock, because ending a pull cancels the deploy that holds it.
+        try checkAccess(toApp: selection.app)
         let isEnded = selection.service == nil && pulls.end(selection.app)
         return try await command(selection.app) {
+            try checkAccess(toApp: selection.app)
             guard let previous = book.current.apps[selection.app] else {
                 if isEnded { return nil }
                 guard selection.service == nil, let record = try await endRemote(selection.app) else {

@@ -232,7 +232,8 @@ struct AppWords {
         case .lost:
             let stays = move.isOver || desired.app.service(named: id.service)?.onReturn == .keepReplacement
             let since = move.failedSince.map { ": failed since \(time($0, now))" } ?? ""
-            let decision = move.base.isEmpty ? "" : "; decided by \(move.driver), for version \(move.base)"
+            let version = RevisionIDs(picture.store).id(for: move.base)
+            let decision = move.base.isEmpty ? "" : "; decided by \(move.driver), for version \(version)"
             return [
                 "\(start), because \(move.from) was lost\(since)\(decision).\(stays ? "" : " It returns when \(move.from) is back.")"
             ]

@@ -44,7 +44,7 @@ struct AppsView: Sendable {
     func history(of name: String) throws -> [ApplicationVersion] {
         let desired = try reconciler.book.current.desired(name)
         let (forms, current) = (
-            AppHistory.forms(of: name, reconciler.store), AppForm.id(of: desired.app, desired.images)
+            AppHistory.forms(of: name, reconciler.store), RevisionIDs(reconciler.store).id(of: desired)
         )
         return forms.enumerated().map { index, form in
             .with { version in

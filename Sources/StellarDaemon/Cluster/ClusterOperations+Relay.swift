@@ -4,7 +4,7 @@ import StellarRPCProtobuf
 import SwiftProtobuf
 
 extension ClusterOperations {
-    /// The API of another node, for calls that take as long as they take.
+    /// The API of another node, for calls without a deadline. The calls carry ``Requester/current``.
     ///
     /// - Throws: ``ClusterError`` where the node is not reachable.
     func client(of name: String) async throws -> StellarClient {
@@ -12,7 +12,9 @@ extension ClusterOperations {
             throw ClusterError(.notFound, "there is no node \(name)")
         }
         guard node.isReachable else { throw ClusterError(.unavailable, node.standing) }
-        return try await clients.client(node, limit: nil)
+        var client = try await clients.client(node, limit: nil)
+        client.options.metadata[Requester.header] = Requester.current.relayed
+        return client
     }
 
     /// Passes a call on to another node: both directions, each no faster than its end takes it.
@@ -27,7 +29,8 @@ extension ClusterOperations {
         _ responses: RPCResponseWriter<Response>
     ) async throws {
         let client = try await client(of: name)
-        try await client.rpc.withCall(method, sending: Request.self, returning: Response.self) { call in
+        try await client.rpc.withCall(method, sending: Request.self, returning: Response.self, options: client.options)
+        { call in
             try await call.send(first)
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {

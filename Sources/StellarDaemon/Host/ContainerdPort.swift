@@ -11,12 +11,17 @@ struct ContainerdPort: RuntimePort {
     static let serviceExtension = "stellar.io/extensions/Service"
     static let serviceType = "stellar.services.runtime.v1.Service"
 
+    /// The extension with the ``SpecificationHash``. It is not a label, because every role can filter containers by label, and
+    /// could use the hash to test guesses of a password in the environment.
+    private static let hashExtension = "stellar.io/extensions/Hash"
+
     private static let firstRuntime = "io.containerd.runtime.v1.linux"
 
     var runtime: ContainerRuntime
     var pullOptions: PullOptions
     /// Paths of runtimes that apps may name.
     var allowedRuntimes: [String]
+    var policy: PrivilegePolicy
     /// Has the sockets of apps.
     var stateDirectory: String
     /// The folder of this node's volumes; nil makes none.
@@ -80,7 +85,8 @@ struct ContainerdPort: RuntimePort {
             service.mounts.append(Mount(source: folder, destination: AppSocket.mountPoint, options: ["ro"]))
         }
         var labels = ContainerLabels.labels(of: slot.service, app: slot.id.app)
-        labels[SpecificationHash.label] = SpecificationHash(of: slot.service).description
+        let role: AccessRole = policy.needsAdmin(containerOf: slot.service) ? .admin : .deploy
+        labels[ContainerLabels.role] = role.rawValue
         var specification = ContainerSpecification(
             id: slot.id.description,
             image: slot.service.image,
@@ -98,19 +104,23 @@ struct ContainerdPort: RuntimePort {
     }
 
     func relabel(_ slot: Slot, replacing old: Labels) async throws {
-        var labels = slot.service.labels.dictionary
-        labels[SpecificationHash.label] = SpecificationHash(of: slot.service).description
         let removed = Set(old.dictionary.keys)
         try await runtime.update(
             slot.id.description,
-            labels: labels,
+            labels: slot.service.labels.dictionary,
             removing: removed,
             extensions: Self.extensions(slot)
         )
     }
 
     private static func extensions(_ slot: Slot) throws -> [String: ContainerInfo.Document] {
-        [serviceExtension: .init(typeURL: serviceType, value: try RuntimeService(slot.service).serializedBytes())]
+        [
+            serviceExtension: .init(typeURL: serviceType, value: try RuntimeService(slot.service).serializedBytes()),
+            hashExtension: .init(
+                typeURL: hashExtension,
+                value: Array(SpecificationHash(of: slot.service).description.utf8)
+            ),
+        ]
     }
 
     func createTask(_ id: ContainerID, log: String, _ limits: LogLimits) async throws -> UInt32 {
@@ -157,7 +167,12 @@ struct ContainerdPort: RuntimePort {
         }
         let message = container.extensions[serviceExtension].flatMap { try? RuntimeService(serializedBytes: $0.value) }
         let service = message.flatMap { $0.labels.isEmpty ? nil : try? Service($0) }
-        var specification = container.labels[SpecificationHash.label].map { SpecificationHash($0) }
+        let legacyHash = container.labels[SpecificationHash.label]
+        let hash = container.extensions[hashExtension].map { String(decoding: $0.value, as: UTF8.self) } ?? legacyHash
+        var specification = hash.map { SpecificationHash($0) }
+        var labels = message.map { _ in service?.labels ?? [:] }
+        // The service does not have this label, so the reconciler removes it from containers of earlier releases.
+        if let legacyHash { labels?[SpecificationHash.label] = legacyHash }
         if let service, specification == SpecificationHash(of: service, withLabels: true) {
             specification = SpecificationHash(of: service)
         }
@@ -166,8 +181,30 @@ struct ContainerdPort: RuntimePort {
             task: task,
             specification: specification,
             grace: message?.stopGracePeriod.duration,
-            labels: message.map { _ in service?.labels ?? [:] }
+            labels: labels
         )
+    }
+}
+
+extension ContainerRuntime {
+    /// Checks the requester against the role that a container of this node is marked with.
+    ///
+    /// A container can outlive the revision that it was made from, so the app's record is not enough.
+    func checkAccess(to id: ContainerID, by requester: Requester) async throws {
+        guard !requester.isAdmin else { return }
+        guard let container = try await container(id.description) else {
+            throw Cause(.notFound, "container \(id) not found")
+        }
+        let needsAdmin: Bool
+        if let role = container.labels[ContainerLabels.role] {
+            needsAdmin = role != AccessRole.deploy.rawValue
+        } else {
+            // Earlier releases did not set the label.
+            let stored = container.extensions[ContainerdPort.serviceExtension]
+            let service = stored.flatMap { try? Service(RuntimeService(serializedBytes: $0.value)) }
+            needsAdmin = service.map { requester.policy.needsAdmin(containerOf: $0) } ?? true
+        }
+        if needsAdmin { try requester.requireAdmin(because: "container \(id) has privileges on its node") }
     }
 }
 

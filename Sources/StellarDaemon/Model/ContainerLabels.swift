@@ -4,6 +4,8 @@ import StellarCore
 enum ContainerLabels {
     static let application = "stellar.io/application"
     static let network = "stellar.io/network"
+    /// The role that a client needs to enter the container: `deploy` or `admin`. It never changes after creation.
+    static let role = "stellar.io/role"
     static let restart = "stellar.io/restart"
     /// What containerd's own restart monitor acts on: every ten seconds it kills and replaces the task of each container
     /// with this label that it finds without a running one, be it one that is just being started or one that waits for

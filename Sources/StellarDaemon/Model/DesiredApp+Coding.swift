@@ -14,6 +14,7 @@ extension DesiredApp {
         members.add("created_at", .number(String(createdAt)))
         members.add("command", .string(command))
         if !requester.isEmpty { members.add("requester", .string(requester)) }
+        if isRestricted { members.add("restricted", .bool(true)) }
         members.add("images", Self.node(of: images).value)
         members.add("slots", .object(slots))
         members.add("app", AppFile.node(of: app).value)
@@ -88,6 +89,7 @@ extension DesiredApp {
         // Records of before have neither.
         if case .string(let command)? = try? root.stored("command").value { self.command = command }
         if case .string(let name)? = try? root.stored("requester").value { requester = name }
+        isRestricted = (try? root.stored("restricted").value) == .bool(true)
         if let images = try? root.stored("images") { self.images = try Self.images(images) }
         if case .string(let reason)? = try? root.stored("rollback_reason").value { rollbackReason = reason }
         imagesWithVolumes = Self.strings(root, "images_with_volumes")

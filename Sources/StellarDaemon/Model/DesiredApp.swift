@@ -11,6 +11,8 @@ struct DesiredApp: Sendable, Hashable {
     var command = ""
     /// Who asked for it (``Requester``).
     var requester = ""
+    /// Whether ``app`` was last deployed without the role admin. Such an app gets no volume that is marked for admins.
+    var isRestricted = false
     /// The digest of each image that ``app`` names without one, so that all nodes run the same. A record of before has none.
     var images: [String: String] = [:]
     /// The images of the app, with digest, that declare volumes: such a service is replaced where it is, so that it keeps its data.

@@ -29,14 +29,14 @@ final class JobQueue: Sendable {
     /// Runs `body` as a job and returns what it returns, or throws what it throws. When the caller is cancelled the job goes on.
     func perform<Result: Sendable>(_ body: @escaping @Sendable () async throws -> Result) async throws -> Result {
         // A job does not inherit the values of the caller's task.
-        let requester = Requester.name
+        let requester = Requester.current
         return try await withCheckedThrowingContinuation { continuation in
             add(
                 Job(
                     run: {
                         do {
                             continuation.resume(
-                                returning: try await Requester.$name.withValue(requester, operation: body)
+                                returning: try await Requester.$current.withValue(requester, operation: body)
                             )
                         } catch {
                             continuation.resume(throwing: error)

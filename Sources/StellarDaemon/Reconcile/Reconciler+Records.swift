@@ -18,7 +18,7 @@ extension Reconciler {
     /// The same, whatever the newest record is.
     func commit(_ name: String, _ desired: DesiredApp?) async throws -> AppRecord {
         var desired = desired
-        desired?.requester = Requester.name
+        desired?.requester = Requester.current.name
         let previous = book.current.apps[name]
         let history = AppHistory.abandoned(previous, for: desired, store) + AppHistory.changes(name, desired, store)
         let entry = try await write(name, desired, [StoreChange(StoreBucket.apps, name, desired?.encoded)] + history)

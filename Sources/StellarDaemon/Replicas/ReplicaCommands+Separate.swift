@@ -15,11 +15,10 @@ extension ReplicaCommands {
     func runSeparately(
         _ start: ReplicaExecStart,
         _ requests: Requests,
-        _ responses: Responses,
-        _ caller: Caller
+        _ responses: Responses
     ) async throws {
         var start = start
-        let container = start.image.isEmpty ? try container(likeThatOf: &start, caller) : try container(of: start)
+        let container = start.image.isEmpty ? try container(likeThatOf: &start) : try container(of: start)
         guard container.node == cluster.own.id else {
             start.node = container.node
             return try await cluster.relay(
@@ -100,13 +99,13 @@ extension ReplicaCommands {
     }
 
     /// A container like those of a service, on the node of one of its replicas.
-    private func container(likeThatOf start: inout ReplicaExecStart, _ caller: Caller) throws -> Separate {
+    private func container(likeThatOf start: inout ReplicaExecStart) throws -> Separate {
         let selection = try ReplicaSearch.selections([start.name])[0]
         guard let desired = search.book.current.apps[selection.app] else {
             throw ClusterError(.notFound, "application \(selection.app) not found")
         }
         // During a rollout, a replica may have the form from before.
-        try permissions.check(formsOf: desired, by: caller)
+        try Requester.current.checkAccess(toExisting: desired)
         let services = desired.app.services.map(\.name).filter { (selection.service ?? $0) == $0 }
         guard services.count == 1 else {
             throw ClusterError(
@@ -122,6 +121,8 @@ extension ReplicaCommands {
         let node = found?.node ?? (start.node.isEmpty ? home ?? cluster.own.id : start.node)
         start.name = replica.description
         guard var service = form(of: start.name) else { throw ClusterError(.notFound, "\(start.name) not found") }
+        // The app may have changed since the check above.
+        try Requester.current.checkAccess(to: App(name: replica.app, services: [service]))
         let volumes = service.volumes
         (service.volumes, service.ports, service.healthCheck, service.hasInit) = ([], [], nil, false)
         let id = Self.newID(replica.app, replica.service)

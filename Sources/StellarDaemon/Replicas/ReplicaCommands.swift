@@ -19,7 +19,6 @@ struct ReplicaCommands: Sendable {
     var cluster: ClusterOperations
     var search: ReplicaSearch
     var runtime: ContainerRuntime
-    var permissions = Permissions()
     var temporary: TemporaryContainers
 
     /// Returns when the command has ended. It is ended with the call.
@@ -32,14 +31,14 @@ struct ReplicaCommands: Sendable {
         call.subject = start.image.isEmpty ? start.name : start.image
         try caller.checkApps(start.image.isEmpty ? [start.name] : [])
         guard !start.separate, start.image.isEmpty else {
-            return try await runSeparately(start, requests, responses, caller)
+            return try await runSeparately(start, requests, responses)
         }
         guard !start.command.isEmpty else {
             throw ClusterError(.invalidArgument, "there is no command; for a shell: sctl exec -it \(start.name) -- sh")
         }
         let replica = try search.find(start.name, on: start.node)
         // A shell in a container can do what its app can.
-        try permissions.check(formsOf: search.book.current.apps[replica.id.app], by: caller)
+        try Requester.current.checkAccess(toExisting: search.book.current.apps[replica.id.app])
         if replica.node == cluster.own.id { return try await run(start, replica.id, requests, responses) }
         (start.name, start.node) = (replica.id.description, replica.node)
         try await cluster.relay(
@@ -57,7 +56,9 @@ struct ReplicaCommands: Sendable {
         _ requests: Requests,
         _ responses: Responses
     ) async throws {
-        try await runtime.withCommand(ContainerCommand(start), in: id.description, as: CommandName.next()) { command in
+        let authorize = { try await runtime.checkAccess(to: id, by: .current) }
+        let (requested, name) = (ContainerCommand(start), CommandName.next())
+        try await runtime.withCommand(requested, in: id.description, as: name, authorize: authorize) { command in
             try await responses.send(.with { ($0.replica, $0.node) = ("\(id)", cluster.own.id) })
             let watch = OutputWatch()
             let status = try await withThrowingTaskGroup(of: Event.self) { group in

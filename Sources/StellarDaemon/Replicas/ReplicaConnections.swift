@@ -17,6 +17,7 @@ struct ReplicaConnections: Sendable {
     var cluster: ClusterOperations
     var search: ReplicaSearch
     var directory: ServiceDirectory
+    var runtime: ContainerRuntime
     var temporary: TemporaryContainers
 
     /// Returns when the replica closes the connection, or the call ends.
@@ -31,6 +32,7 @@ struct ReplicaConnections: Sendable {
             throw ClusterError(.invalidArgument, "\(start.port) is no port; use 1 to 65535")
         }
         let replica = try separate(start) ?? search.find(start.name, on: start.node)
+        try Requester.current.checkAccess(toExisting: search.book.current.apps[replica.id.app])
         guard replica.node == cluster.own.id else {
             (start.name, start.node) = (replica.id.description, replica.node)
             return try await cluster.relay(
@@ -47,6 +49,7 @@ struct ReplicaConnections: Sendable {
         guard let address else {
             throw ClusterError(.failedPrecondition, "\(replica.id) has no address: its service has no network")
         }
+        try await runtime.checkAccess(to: replica.id, by: .current)
         try await connect(address, port, replica.id, requests, responses)
     }
 

@@ -49,7 +49,8 @@ struct AccessService: Sendable {
             .unary(StellarMethods.Access.admit) { (request: AccessAdmitRequest, _) in try await admit(request) },
             .unary(StellarMethods.Access.changeWindow) { (request: AccessChangeWindowRequest, _) in
                 let length = request.length.duration.components.seconds
-                try await secured().records.setWindow(length: length, now: WallClock.now())
+                guard length > 0 else { return try await secured().records.closeWindow() }
+                try await secured().records.openWindow(.manual, length: length, now: WallClock.now())
             },
             .unary(StellarMethods.Access.createToken) { (request: AccessCreateTokenRequest, caller) in
                 try await secured().tokens.create(request, by: caller.name)
@@ -90,6 +91,8 @@ struct AccessService: Sendable {
                 try await secured().rotation.run()
                 // Gossip carries writes of the store, too.
                 try await secured().gossipKeys.change()
+                // Last, because the proxy's CA is stored under the gossip key.
+                try await SharedCertificates.replaceAuthority(in: cluster.store)
             },
             .unary(StellarMethods.Access.secureCluster) { (_: Google_Protobuf_Empty, _) in
                 guard let securing else {

@@ -25,17 +25,19 @@ struct ApplicationService: Sendable {
                 response.id = StellarMethods.Application.packageName
                 return response
             },
-            .unary(StellarMethods.Application.create) { (request: ApplicationCreateRequest, caller) in
-                try await caller.requesting { try await create(request, by: caller, note: { _ in }, { _ in }) }
+            .unary(StellarMethods.Application.create, checkedBy: permissions) {
+                (request: ApplicationCreateRequest, caller) in
+                try await create(request, by: caller, note: { _ in }, { _ in })
                 bus.announce(app: request.name, "create")
             },
-            .unary(StellarMethods.Application.delete) { (request: ApplicationDeleteRequest, caller) in
-                try checkPresent(request.name, by: caller)
-                try await caller.requesting { _ = try await apps.delete(request.name) { _ in } }
+            .unary(StellarMethods.Application.delete, checkedBy: permissions) {
+                (request: ApplicationDeleteRequest, _) in
+                _ = try await apps.delete(request.name) { _ in }
                 bus.announce(app: request.name, "delete")
             },
-            .unary(StellarMethods.Application.restart) { (request: ApplicationRestartRequest, caller) in
-                try await caller.requesting { _ = try await apps.restart(request.name) { _ in } }
+            .unary(StellarMethods.Application.restart, checkedBy: permissions) {
+                (request: ApplicationRestartRequest, _) in
+                try await apps.restart(request.name) { _ in }
             },
             .unary(StellarMethods.Application.list) { (_: ApplicationListRequest, caller) in
                 var response = ApplicationListResponse()
@@ -59,7 +61,7 @@ struct ApplicationService: Sendable {
                 let note: @Sendable (String) async throws -> Void = { text in
                     try await writer.send(.with { ($0.node, $0.message) = (apps.own.id, text) })
                 }
-                try await respond(writer, to: call.caller, warnsOfProblems: true) {
+                try await respond(writer, to: call, warnsOfProblems: true) {
                     try await create(request, by: call.caller, note: note, $0)
                 }
                 bus.announce(app: request.name, "create")
@@ -67,29 +69,28 @@ struct ApplicationService: Sendable {
             .serverStreaming(StellarMethods.Application.scaleStream) {
                 (request: ApplicationScaleRequest, writer, call) in
                 let replicas = Int(clamping: request.replicas)
-                try await respond(writer, to: call.caller, warnsOfProblems: true) {
+                try await respond(writer, to: call, warnsOfProblems: true) {
                     try await apps.scale(request.name, to: replicas, $0)
                 }
             },
             .serverStreaming(StellarMethods.Application.stopStream) {
                 (request: ApplicationStopRequest, writer, call) in
-                try await respond(writer, to: call.caller) { try await apps.stop(request.name, $0) }
+                try await respond(writer, to: call) { try await apps.stop(request.name, $0) }
             },
             .serverStreaming(StellarMethods.Application.startStream) {
                 (request: ApplicationStartRequest, writer, call) in
-                try await respond(writer, to: call.caller, warnsOfProblems: true) {
+                try await respond(writer, to: call, warnsOfProblems: true) {
                     try await apps.start(request.name, $0)
                 }
             },
             .serverStreaming(StellarMethods.Application.deleteStream) {
                 (request: ApplicationDeleteRequest, writer, call) in
-                try checkPresent(request.name, by: call.caller)
-                try await respond(writer, to: call.caller) { try await apps.delete(request.name, $0) }
+                try await respond(writer, to: call) { try await apps.delete(request.name, $0) }
                 bus.announce(app: request.name, "delete")
             },
             .serverStreaming(StellarMethods.Application.restartStream) {
                 (request: ApplicationRestartRequest, writer, call) in
-                try await respond(writer, to: call.caller) { try await apps.restart(request.name, $0) }
+                try await respond(writer, to: call) { try await apps.restart(request.name, $0) }
             },
             .serverStreaming(StellarMethods.Application.rolloutStream) {
                 (request: ApplicationRolloutRequest, writer, call) in
@@ -101,15 +102,15 @@ struct ApplicationService: Sendable {
                 case .UNRECOGNIZED(let number):
                     throw RPCError(.invalidArgument, "\(number) is no change of a rollout: 0 pause, 1 resume, 2 undo")
                 }
-                try checkPresent(request.name, by: call.caller)
-                try await respond(writer, to: call.caller) { try await apps.rollout(request.name, change, $0) }
+                try await respond(writer, to: call) { try await apps.rollout(request.name, change, $0) }
             },
             .serverStreaming(StellarMethods.Application.rollbackStream) {
                 (request: ApplicationRollbackRequest, writer, call) in
-                let version = try await apps.version(request.version, of: request.name)
-                // It may be a version of somebody who may do more.
-                try check(version.app, by: call.caller)
-                try await respond(writer, to: call.caller) { try await apps.rollback(request.name, to: version.id, $0) }
+                try await respond(writer, to: call) {
+                    let version = try await apps.version(request.version, of: request.name)
+                    try check(version.app, by: call.caller)
+                    try await apps.rollback(request.name, to: version.id, $0)
+                }
             },
         ]
     }
@@ -159,27 +160,20 @@ struct ApplicationService: Sendable {
         try await apps.create(app, keepingScaleOf: open, progress)
     }
 
-    /// Checks that the caller may give an app this form.
+    /// Checks that the caller may deploy this app. The coordinator checks the app that it replaces.
     private func check(_ app: App, by caller: Caller) throws {
-        try permissions.check(app, by: caller)
+        try Requester.current.checkAccess(to: app)
         try permissions.checkHosts(of: app, among: apps.book.current.apps.values, by: caller)
-        try checkPresent(app.name, by: caller)
-    }
-
-    /// A rollout can go back to the form that an app has now, with whatever the caller wrote into its volumes meanwhile. And after a
-    /// delete, a new app of that name could reach the containers that are still there.
-    private func checkPresent(_ name: String, by caller: Caller) throws {
-        try permissions.check(formsOf: apps.book.current.apps[name], by: caller)
     }
 
     private func respond(
         _ writer: RPCResponseWriter<ApplicationCreateProgress>,
-        to caller: Caller,
+        to call: RPCServerCall,
         warnsOfProblems: Bool = false,
         _ command: @escaping @Sendable (@escaping AppCoordinator.Progress) async throws -> Void
     ) async throws {
         let node = apps.own.id
-        try await caller.requesting {
+        try await permissions.acting(for: call) {
             try await ProgressRelay.run(command) { try await writer.send($0.message(own: node)) }
         }
         // It runs, and perhaps not as well as it looks: without a nameserver nobody finds it by name.

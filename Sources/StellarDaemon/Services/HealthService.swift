@@ -11,6 +11,8 @@ struct HealthService: Sendable {
     var problems: @Sendable () async -> [String] = { [] }
     /// What works, and is likely not meant, each in one line.
     var warnings: [String] = []
+    /// nil in an open cluster.
+    var admissions: Admissions?
     /// The other live nodes that this one sees.
     var peers: @Sendable () async -> [NodeView] = { [] }
 
@@ -42,11 +44,15 @@ struct HealthService: Sendable {
         health.memoryTotal = host.memoryTotal
         health.memoryFree = host.memoryFree
         health.memoryUsed = host.memoryUsed
+        health.waiting = (admissions?.waitingHosts() ?? []).map { host in
+            .with { ($0.name, $0.address) = (host.name, host.address) }
+        }
+        var allWarnings: [String] { warnings + [admissions?.windowWarning].compactMap(\.self) }
         switch detail {
         case .host: break
-        case .problems: (health.problems, health.warnings) = (await problems(), warnings)
+        case .problems: (health.problems, health.warnings) = (await problems(), allWarnings)
         case .all, .UNRECOGNIZED:
-            (health.problems, health.warnings) = (await problems(), warnings)
+            (health.problems, health.warnings) = (await problems(), allWarnings)
             health.peers = await peers().map(HealthPeer.init)
         }
         return health

@@ -21,6 +21,7 @@ struct NodeShareService: Sendable {
 
     var meter: ReplicaMeter?
     var volumes: VolumeOperations?
+    var permissions = Permissions()
     var bus = MessageBus()
     /// nil in an open cluster.
     var admissions: Admissions?
@@ -135,11 +136,15 @@ struct NodeShareService: Sendable {
                 let sizes = try await volumes.sizes(request.ids)
                 return PeerNodeVolumeSizesResponse.with { $0.sizes = sizes }
             },
-            .serverStreaming(StellarMethods.PeerNode.takeVolume) { (request: PeerNodeTakeVolumeRequest, writer, _) in
-                try await volumes.take(request.id, from: request.from, writer)
+            .serverStreaming(StellarMethods.PeerNode.takeVolume) { (request: PeerNodeTakeVolumeRequest, writer, call) in
+                try await permissions.acting(for: call) {
+                    try await volumes.take(request.id, from: request.from, writer)
+                }
             },
-            .serverStreaming(StellarMethods.PeerNode.packVolume) { (request: PeerNodePackVolumeRequest, writer, _) in
-                try await volumes.pack(try VolumeOperations.id(request.id), exclusively: true, writer)
+            .serverStreaming(StellarMethods.PeerNode.packVolume) { (request: PeerNodePackVolumeRequest, writer, call) in
+                try await permissions.acting(for: call) {
+                    try await volumes.pack(try VolumeOperations.id(request.id), exclusively: true, writer)
+                }
             },
         ]
     }

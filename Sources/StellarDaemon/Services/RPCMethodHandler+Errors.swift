@@ -25,6 +25,21 @@ extension RPCMethodHandler {
         }
     }
 
+    /// The same for a method that acts for its client (``Requester/current``).
+    static func unary<Request: Message>(
+        _ method: RPCMethod,
+        checkedBy permissions: Permissions,
+        _ body: @escaping @Sendable (Request, Caller) async throws -> Void
+    ) -> RPCMethodHandler {
+        .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Google_Protobuf_Empty in
+            try await withStatus {
+                try call.accept(request)
+                try await permissions.acting(for: call) { try await body(request, call.caller) }
+            }
+            return Google_Protobuf_Empty()
+        }
+    }
+
     /// The same for a method with a stream of responses.
     static func serverStreaming<Request: Message, Response: Message>(
         _ method: RPCMethod,

@@ -9,6 +9,7 @@ struct ReplicaService: Sendable {
     var commands: ReplicaCommands
     var connections: ReplicaConnections
     var meter: ReplicaMeter
+    var permissions: Permissions
 
     var service: RPCService {
         RPCService(
@@ -27,11 +28,11 @@ struct ReplicaService: Sendable {
                 },
                 .bidirectional(StellarMethods.Replicas.exec) {
                     (requests: ReplicaCommands.Requests, responses: ReplicaCommands.Responses, call) in
-                    try await commands.run(requests, responses, call)
+                    try await permissions.acting(for: call) { try await commands.run(requests, responses, call) }
                 },
                 .bidirectional(StellarMethods.Replicas.forward) {
                     (requests: ReplicaConnections.Requests, responses: ReplicaConnections.Responses, call) in
-                    try await connections.run(requests, responses, call)
+                    try await permissions.acting(for: call) { try await connections.run(requests, responses, call) }
                 },
             ]
         )

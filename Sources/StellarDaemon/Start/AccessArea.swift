@@ -119,7 +119,7 @@ enum AccessArea {
         var identity = try NodeIdentity.found(node: configuration.nodeID, in: configuration.identityPath)
         identity.isFounder = true
         logger.notice(
-            "founded a secured cluster; for an hour it admits hosts of connected networks, later see: sctl cluster admission",
+            "founded a secured cluster; add nodes with --peer, and approve those that wait with: sctl cluster admit",
             metadata: ["cluster": "\(identity.own.cluster)"]
         )
         return identity
@@ -213,7 +213,7 @@ struct AccessControl: Sendable {
             authorizer = KeepContainersOut(events: events, logger: logger) {
                 configuration.containerAccess ? nil : subnet()
             }
-            permissions.allowedMounts = configuration.allowedMounts
+            permissions.policy = context.privilegePolicy
             let restart = context.restart
             if configuration.tlsServerCertificate.isEmpty {
                 securing = ClusterSecuring(
@@ -229,7 +229,7 @@ struct AccessControl: Sendable {
         let members = MembersOnly(configuration, access, store: cluster.store, events: events, logger: logger)
         authorizer = members
         // Strangers do not come so far.
-        permissions = Permissions(roles: { members.role(of: $0) ?? .view }, allowedMounts: configuration.allowedMounts)
+        permissions = Permissions(roles: { members.role(of: $0) ?? .view }, policy: context.privilegePolicy)
         self.access = access
     }
 }

@@ -1,14 +1,15 @@
 import Logging
 import ServiceLifecycle
 import StellarAPI
+import StellarCore
 import StellarRPC
 import StellarStore
 import StellarSystem
 
 /// What a node does about access while it runs.
 struct AccessKeeper: ServiceLifecycle.Service {
-    /// For how long a new cluster admits hosts of connected networks.
-    private static let firstWindow: Int64 = 3600
+    /// How long a new cluster admits hosts of connected private networks without approval, in seconds.
+    private static let initialWindow: Int64 = 15 * 60
     /// A clock can jump past the end of the certificate at any time.
     private static let period = Duration.seconds(5)
 
@@ -25,8 +26,12 @@ struct AccessKeeper: ServiceLifecycle.Service {
         }
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
-                group.addTask { await recordFounding(parts) }
+                group.addTask {
+                    await recordFounding(parts)
+                    await logWindow(parts)
+                }
                 group.addTask { await keepCertificate(parts) }
+                group.addTask { await createRevisionKey(parts) }
                 group.addTask { for await _ in parts.records.changes() { closeRefused(parts.credentials) } }
                 group.addTask {
                     while (try? await Task.sleep(for: Self.period)) != nil { closeExpired(parts.identity.clock) }
@@ -40,12 +45,37 @@ struct AccessKeeper: ServiceLifecycle.Service {
     private func recordFounding(_ parts: AccessParts) async {
         while parts.identity.isFounder, !Task.isCancelled {
             let isStored = await parts.work.run("cannot open the admission window") {
-                try await parts.records.setWindow(length: Self.firstWindow, now: WallClock.now())
+                if NearbyHosts.isPrivate(parts.gossipKeys.cluster.own.address) {
+                    try await parts.records.openWindow(.initial, length: Self.initialWindow, now: WallClock.now())
+                }
                 try await parts.records.setGossipKeyTime(WallClock.now())
             }
             if isStored { return }
             try? await Task.sleep(for: Self.period)
         }
+    }
+
+    /// Logs when the admission window opens and closes.
+    private func logWindow(_ parts: AccessParts) async {
+        var logged: String?
+        repeat {
+            let warning = parts.admissions.windowWarning
+            if warning != logged { parts.gossipKeys.logger.notice("\(warning ?? "the admission window is closed")") }
+            logged = warning
+        } while (try? await Task.sleep(for: Self.period)) != nil
+    }
+
+    /// Creates the key of revision ids if the cluster has none. A node with peers first waits for their records.
+    private func createRevisionKey(_ parts: AccessParts) async {
+        let cluster = parts.gossipKeys.cluster
+        repeat {
+            guard RevisionIDs(cluster.store).key == nil else { return }
+            let hasPeers = await !cluster.gossip.peers().isEmpty
+            guard parts.identity.isFounder || cluster.store.hasExchanged || !hasPeers else { continue }
+            await parts.work.run("cannot store the key of revision ids") {
+                try await RevisionIDs.createKey(in: cluster.store)
+            }
+        } while (try? await Task.sleep(for: Self.period)) != nil
     }
 
     private func keepCertificate(_ parts: AccessParts) async {
@@ -85,7 +115,8 @@ struct AccessKeeper: ServiceLifecycle.Service {
     private func closeRefused(_ credentials: Credentials) {
         server.closeConnections { caller in
             guard let owner = caller.identity, let certificate = caller.certificate else { return false }
-            return credentials.refuses(owner, certificate)
+            // Not `refuses`: a rotation unlists the login that started it, and that call must still return.
+            return credentials.records.isRevoked(owner, certificate)
         }
     }
 

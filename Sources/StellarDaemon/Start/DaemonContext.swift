@@ -29,4 +29,6 @@ struct DaemonContext: Sendable {
     func logger(_ area: String) -> Logger {
         Logger(label: "stellar.\(area)") { [configuration] in StandardErrorLog(label: $0, configuration) }
     }
+
+    var privilegePolicy: PrivilegePolicy { PrivilegePolicy(allowedMounts: configuration.allowedMounts) }
 }

@@ -8,6 +8,7 @@ extension DaemonParts {
             startedAt: WallClock.now(),
             problems: { [problems = context.problems] in await problems.current() },
             warnings: control.permissions.isOpen ? [context.configuration.openWarning].compactMap(\.self) : [],
+            admissions: control.access?.admissions,
             peers: { [operations] in await operations.nodes().filter { !$0.isSelf && $0.status == .alive } }
         )
         return clusterServices(health) + appServices + nodeServices(health)
@@ -57,7 +58,7 @@ extension DaemonParts {
                 bus: bus
             ).service,
             replicaService.service,
-            VolumeService(volumes: volumes).service,
+            VolumeService(volumes: volumes, permissions: control.permissions).service,
         ]
     }
 
@@ -76,6 +77,7 @@ extension DaemonParts {
                 lease: { await reconciler.grant($0, to: $1, sent: $2) },
                 meter: meter,
                 volumes: volumes,
+                permissions: control.permissions,
                 bus: bus,
                 admissions: control.access?.admissions,
                 rotation: control.access?.rotation,
@@ -122,16 +124,17 @@ extension DaemonParts {
                 cluster: operations,
                 search: search,
                 runtime: runtime.runtime,
-                permissions: control.permissions,
                 temporary: temporary
             ),
             connections: ReplicaConnections(
                 cluster: operations,
                 search: search,
                 directory: disk.directory,
+                runtime: runtime.runtime,
                 temporary: temporary
             ),
-            meter: meter
+            meter: meter,
+            permissions: control.permissions
         )
     }
 }

@@ -31,6 +31,7 @@ struct RuntimeArea: Sendable {
             directory: "\(configuration.dataDirectory)/volumes",
             node: context.node.id,
             book: book,
+            policy: context.privilegePolicy,
             containers: { try await runtime.containers(filters: []) },
             logger: context.logger("volumes")
         )
@@ -76,6 +77,7 @@ struct RuntimeArea: Sendable {
             runtime: runtime,
             pullOptions: pullOptions,
             allowedRuntimes: configuration.allowedRuntimes,
+            policy: volumes.policy,
             stateDirectory: configuration.stateDirectory,
             volumes: volumes.folders.directory,
             usingVolumes: { try await volumes.using($0, $1) }

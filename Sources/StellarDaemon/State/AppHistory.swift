@@ -3,7 +3,7 @@ import StellarStore
 
 /// A form that an app had because a command said so.
 struct AppForm: Sendable, Hashable {
-    /// The same for the same content.
+    /// The id that clients see (``RevisionIDs``). It is the same for the same content.
     var id: String
     var app: App
     /// As in ``DesiredApp/images``.
@@ -17,7 +17,7 @@ struct AppForm: Sendable, Hashable {
     /// Why the app went back to the form before; empty where it did not.
     var failure = ""
 
-    /// What names a form: its services and their images, but not how many replicas they have.
+    /// A plain hash of the services and their images, without the numbers of replicas. Never show it to a client.
     static func id(of app: App, _ images: [String: String]) -> String {
         var app = app.pinned(to: images)
         for index in app.services.indices { app.services[index].replicas = 1 }
@@ -69,10 +69,11 @@ enum AppHistory {
 
     /// The forms of an app, the newest first.
     static func forms(of name: String, _ store: any StorePort) -> [AppForm] {
-        entries(name, store).compactMap { entry in
+        let ids = RevisionIDs(store)
+        return entries(name, store).compactMap { entry in
             guard let desired = entry.value.flatMap({ try? DesiredApp(encoded: $0) }) else { return nil }
             return AppForm(
-                id: String(entry.key.key.dropFirst(name.utf8.count + 1)),
+                id: ids.id(for: String(entry.key.key.dropFirst(name.utf8.count + 1))),
                 app: desired.app,
                 images: desired.images,
                 command: desired.commandText,

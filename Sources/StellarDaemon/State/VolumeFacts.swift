@@ -7,6 +7,8 @@ struct VolumeFact: StoredFact {
     var createdAt: Int64
     /// When a container was last made with it; nil: never.
     var usedAt: Int64?
+    /// True if the volume belongs to a service that needs the role admin, otherwise nil. The mark outlives the app.
+    var needsAdmin: Bool?
 }
 
 /// A volume on one of the nodes that have it.
@@ -14,6 +16,12 @@ struct NodeVolume: Sendable, Hashable {
     var id: VolumeID
     var node: String
     var fact: VolumeFact
+
+    /// Checks a requester against the volume's mark.
+    func checkAccess(by requester: Requester) throws(Cause) {
+        guard fact.needsAdmin == true else { return }
+        try requester.requireAdmin(because: "volume \(id) on \(node) has the data of a privileged service")
+    }
 }
 
 extension StorePort {

@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import NIOCore
+import StellarAPI
 import StellarCore
 import StellarRuntime
 import StellarStore
@@ -16,6 +17,7 @@ struct HostVolumes: Sendable {
     var folders: VolumeFolders
     var node: String
     var book: LiveAppBook
+    var policy: PrivilegePolicy
     /// All containers of this node, also those of single commands.
     var containers: @Sendable () async throws -> [ContainerInfo]
     var clock = HostClock.system
@@ -30,11 +32,13 @@ struct HostVolumes: Sendable {
         directory: String,
         node: String,
         book: LiveAppBook,
+        policy: PrivilegePolicy,
         containers: @escaping @Sendable () async throws -> [ContainerInfo],
         logger: Logger
     ) {
         (folders, self.node, self.book) = (VolumeFolders(directory: directory), node, book)
         (self.containers, work) = (containers, RecurringWork(logger: logger))
+        self.policy = policy
     }
 
     private var store: any StorePort { book.store }
@@ -69,6 +73,11 @@ struct HostVolumes: Sendable {
                 var facts: [VolumeID: VolumeFact] = [:]
                 for id in try folders.ids() {
                     var fact = known[id] ?? VolumeFact(createdAt: now)
+                    // A copy inherits the mark of its source.
+                    let wasMarked =
+                        known[id].map { $0.needsAdmin == true }
+                        ?? store.volumes().contains { $0.id == id && $0.fact.needsAdmin == true }
+                    fact.needsAdmin = needsAdmin(id) ?? wasMarked ? true : nil
                     if id.replica == replica { fact.usedAt = now }
                     facts[id] = fact
                 }
@@ -90,10 +99,32 @@ struct HostVolumes: Sendable {
         }
     }
 
+    // MARK: Access
+
+    /// Whether an admin has deployed the volume's service with privileges. nil keeps the mark: only admins set or clear it.
+    private func needsAdmin(_ id: VolumeID) -> Bool? {
+        guard let desired = book.current.apps[id.replica.app], !desired.isRestricted else { return nil }
+        return desired.app.service(named: id.replica.service).map { policy.needsAdmin(containerOf: $0) }
+    }
+
+    /// Checks that a requester may use the volumes of a replica, on any node.
+    func checkAccess(toVolumesOf replica: ContainerID) throws {
+        let requester = Requester.current
+        guard !requester.isAdmin else { return }
+        try requester.checkAccess(toExisting: book.current.apps[replica.app])
+        for volume in store.volumes() where volume.id.replica == replica { try volume.checkAccess(by: requester) }
+    }
+
     // MARK: Containers
 
     /// Makes the container of a replica, while nobody changes its volumes.
     func using(_ replica: ContainerID, _ make: () async throws -> Void) async throws {
+        if book.current.apps[replica.app]?.isRestricted == true {
+            // The node that accepted the deploy may not have known of these volumes.
+            for volume in store.volumes(of: node) where volume.id.replica == replica {
+                try volume.checkAccess(by: Requester(role: .deploy))
+            }
+        }
         try await turn.withLock(replica) { try await mounting.withLock(replica) { try await make() } }
         if !replica.isTemporary { await report(usedBy: replica) }
     }
@@ -107,6 +138,7 @@ struct HostVolumes: Sendable {
     ///   used yet are missing.
     func mount(_ volumes: [Volume], of replica: ContainerID, _ make: ([Mount]) async throws -> Void) async throws {
         try await mounting.withLock(replica) {
+            try checkAccess(toVolumesOf: replica)
             // In this order: a container may make a link and end.
             let others = try await containers()
             let mounts = volumes.compactMap { folders.mount($0, of: replica) }
@@ -141,6 +173,7 @@ struct HostVolumes: Sendable {
 
     func create(_ id: VolumeID) async throws {
         try await turn.withLock(id.replica) {
+            try checkAccess(toVolumesOf: id.replica)
             guard access(folders.path(id), F_OK) != 0 else {
                 throw ClusterError(.alreadyExists, "volume \(id) exists on \(node)")
             }
@@ -150,6 +183,7 @@ struct HostVolumes: Sendable {
 
     func delete(_ id: VolumeID) async throws {
         try await turn.withLock(id.replica) {
+            try checkAccess(toVolumesOf: id.replica)
             try await requireUnused(id)
             try await folders.remove(id)
         }
@@ -167,6 +201,7 @@ struct HostVolumes: Sendable {
         exclusively: Bool,
         _ body: (ByteBuffer) async throws -> Void
     ) async throws -> ContentDigest {
+        try checkAccess(toVolumesOf: id.replica)
         guard access(folders.path(id), F_OK) == 0 else { throw ClusterError(.notFound, "\(node) has no volume \(id)") }
         guard exclusively else { return try await pack(id, body) }
         return try await turn.withLock(id.replica) {
@@ -189,6 +224,7 @@ struct HostVolumes: Sendable {
     /// - Parameter next: the next bytes of a tar archive, and at last its end.
     func replace(_ id: VolumeID, _ next: () async throws -> ArchivePart?) async throws {
         try await turn.withLock(id.replica) {
+            try checkAccess(toVolumesOf: id.replica)
             try await requireUnused(id)
             let new = try folders.begin()
             do {

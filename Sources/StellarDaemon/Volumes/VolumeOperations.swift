@@ -133,6 +133,8 @@ struct VolumeOperations: Sendable {
 
     func move(_ request: VolumeCopyRequest, _ responses: Copies) async throws {
         guard let replica = try volumesOfOneReplica(request.name).first?.replica else { return }
+        // The nodes check again when they copy, but by then the replica is stopped.
+        try host.checkAccess(toVolumesOf: replica)
         let moved = Mutex<[String]>([])
         let from = try await apps.move(replica, to: request.node) { step in
             try await responses.send(.with { $0.step = step.rawValue })

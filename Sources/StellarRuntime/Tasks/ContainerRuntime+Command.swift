@@ -90,14 +90,19 @@ extension ContainerRuntime {
     /// otherwise the same user, environment and folder. Nothing of it is left: what it started in the background ends with it,
     /// unless that has a session of its own.
     ///
-    /// - Parameter name: the name of the command among those of the container.
+    /// - Parameters:
+    ///   - name: the name of the command among those of the container.
+    ///   - authorize: throws to refuse the command. It is called again once the command is bound to the container's task,
+    ///     so a container that replaces the checked one never runs the command.
     /// - Throws: `RPCError`; notFound if the container does not run, or the program cannot be run; the error of `body`.
     package func withCommand<Result: Sendable>(
         _ command: ContainerCommand,
         in id: String,
         as name: String,
+        authorize: () async throws -> Void,
         _ body: (RunningCommand) async throws -> Result
     ) async throws -> Result {
+        try await authorize()
         let output = try await CommandPrinter()
         defer { output.close() }
         let error = command.terminal == nil ? try await CommandPrinter() : nil
@@ -112,6 +117,7 @@ extension ContainerRuntime {
         try await exec(request)
         var pid: UInt32?
         do {
+            try await authorize()
             pid = try await startCommand(name, in: id)
             for printer in [output, error] { printer?.started() }
             let running = RunningCommand(

@@ -10,8 +10,10 @@ struct ClusterAdmission: Verb {
         abstract: "Show which hosts the cluster admits; open or close the admission window.",
         usage: "sctl [global options] cluster admission [open <duration> | close]",
         discussion: """
-            While the window is open, a host in a network that a node is connected to becomes a node without a person: \
-            'stellar server --peer ADDRESS' is enough. At any other time it waits, until 'cluster admit' or with a token.
+            While the window is open, any host on a network that a node is directly connected to can join with \
+            'stellar server --peer ADDRESS', unless its name is already known. Other hosts need a token, or wait for \
+            'cluster admit'. A new cluster opens the window for 15 minutes, for private addresses only. 'open' also \
+            opens it for public addresses.
             """
     )
 

@@ -4,19 +4,38 @@ import StellarAPI
 struct ClusterAdmit: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "admit",
-        abstract: "Admit a host that waits to become a node.",
-        usage: "sctl [global options] cluster admit <name> <code>",
+        abstract: "Approve a host that waits to join the cluster.",
+        usage: "sctl [global options] cluster admit [<name> [<code>]]",
         discussion: """
-            The daemon of the new host writes this command into its log, with its code. Take the code from there: if \
-            'cluster admission' shows another one, someone is between the two hosts.
+            Without a code, shows each waiting host with its code and asks whether to admit it. Compare the code with the \
+            one in the log of the new host's daemon. If they differ, do not admit the host: someone may be intercepting \
+            its connection.
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "The name of the new node.") var name: String
-    @Argument(help: "The code in the log of its daemon.") var code: String
+    @Argument(help: "The name of the new node.") var name: String?
+    @Argument(help: "The code in the log of its daemon.") var code: String?
 
     func run() async throws {
+        if let name, let code { return try await admit(name, code: code) }
+        let waiting = try await withClient { try await $0.access.status() }.waiting.filter {
+            name == nil || name == $0.name
+        }
+        guard !waiting.isEmpty else {
+            throw Failure("no host \(name.map { "named \($0) " } ?? "")is waiting to join", status: .notFound)
+        }
+        var isAnyAdmitted = false
+        for host in waiting {
+            console.note("\(host.name) at \(host.address) wants to join, with the code \(host.code).".singleLine)
+            guard console.confirm("Admit it only if its log shows the same code. Admit?") else { continue }
+            try await admit(host.name, code: host.code)
+            isAnyAdmitted = true
+        }
+        guard isAnyAdmitted else { throw Failure("no host was admitted") }
+    }
+
+    private func admit(_ name: String, code: String) async throws {
         try await withClient { try await $0.access.admit(name, code: code) }
         report(name, "admitted")
     }

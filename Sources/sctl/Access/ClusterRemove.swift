@@ -5,11 +5,13 @@ import StellarRPC
 struct ClusterRemove: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "remove",
-        abstract: "Remove a node for ever: no other node talks to it any more.",
-        usage: "sctl [global options] cluster remove <node>",
+        abstract: "Remove a node permanently and revoke its key.",
+        usage: "sctl [global options] cluster remove [--rotate] <node>",
         discussion: """
-            For a machine that is lost, sold or in wrong hands. Other nodes take over its replicas, as after a crash; what runs \
-            on the machine itself runs on there. To use it again, delete its data directory, and admit it.
+            Use this for a machine that was lost, sold or compromised. Other nodes take over its replicas; containers on the \
+            machine itself keep running. The admission window closes. The machine still has the cluster's CA key, so on a \
+            terminal the command offers to run 'cluster rotate'. To use the machine again, delete its data directory and \
+            admit it.
             """
     )
 
@@ -17,6 +19,7 @@ struct ClusterRemove: Verb {
     private static let limit = Duration.seconds(90)
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @Flag(help: "Also run 'cluster rotate', without asking. All logins and tokens stop working.") var rotate = false
     @Argument(help: "As 'cluster nodes' has it.") var node: String
 
     func run() async throws {
@@ -37,5 +40,15 @@ struct ClusterRemove: Verb {
             }
         }
         report(node, "removed")
+        if !rotate {
+            console.note(
+                "\(node) still has the keys of the cluster's CA and the proxy's CA. To replace them: sctl cluster rotate"
+            )
+            guard console.isInteractive, console.confirm("Rotate now? All logins and tokens will stop working.") else {
+                return
+            }
+        }
+        try await withClient { try await $0.access.changeAuthority() }
+        console.note(ClusterRotate.summary)
     }
 }

@@ -4,21 +4,21 @@ import StellarAPI
 struct ClusterRotate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rotate",
-        abstract: "Give the cluster a new authority: all logins and tokens end.",
+        abstract: "Replace the cluster's CA, gossip key and proxy CA.",
         usage: "sctl [global options] cluster rotate",
         discussion: """
-            For when someone may have copied the keys of a node. The nodes get new certificates, without a pause; people and \
-            programs need new login files. All nodes must be reachable.
+            Run this after removing a node, or if someone may have copied a node's keys. All nodes must be reachable. All \
+            logins and tokens stop working, and the admission window closes. The proxies restart, and clients that trust \
+            the proxy's CA for private names need its new root certificate.
             """
     )
+
+    static let summary = "the cluster has a new CA, gossip key and proxy CA"
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        try await withClient { client in
-            try await client.access.changeAuthority()
-            try await client.access.changeGossipKey()
-        }
-        report("", "rotated", "the cluster has a new authority and a new gossip key")
+        try await withClient { try await $0.access.changeAuthority() }
+        report("", "rotated", Self.summary)
     }
 }

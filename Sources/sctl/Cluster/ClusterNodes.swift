@@ -7,7 +7,7 @@ import SwiftProtobuf
 struct ClusterNodes: PlainVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "nodes",
-        abstract: "List the nodes.",
+        abstract: "List the nodes, and the hosts that wait to join.",
         usage: "sctl [global options] cluster nodes"
     )
 
@@ -20,6 +20,9 @@ struct ClusterNodes: PlainVerb {
         switch globals.output {
         case .table: console.writeOut(Self.table(nodes, now: Int64(time(nil))))
         case .json: console.print(nodes.jsonText)
+        }
+        if nodes.contains(where: { !$0.health.waiting.isEmpty }) {
+            console.note("To approve a waiting host, run: sctl cluster admit")
         }
     }
 
@@ -37,6 +40,9 @@ struct ClusterNodes: PlainVerb {
                 node.node.statusAndConflict,
                 node.node.lastSeen(now: now)
             )
+        }
+        for host in nodes.flatMap(\.health.waiting) {
+            table.add(host.name, host.address, "", "", "", "", "waiting", "")
         }
         return table.text
     }

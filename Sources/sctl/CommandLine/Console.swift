@@ -44,6 +44,15 @@ struct Console: Sendable {
     /// Writes bytes to stdout, of which some may be no text; nil writes them as text.
     var writeBytes: (@Sendable ([UInt8]) -> Void)?
 
+    /// Asks a yes-or-no question on stderr and reads the answer from stdin. Anything but yes is no.
+    func confirm(_ question: String) -> Bool {
+        writeError("\(question) [y/N] ")
+        return ["y", "yes"].contains(readLine()?.lowercased().filter { !$0.isWhitespace } ?? "")
+    }
+
+    /// Whether a user can see a question and answer it.
+    var isInteractive: Bool { isatty(STDIN_FILENO) == 1 && terminalSize() != nil }
+
     /// Writes a record, which is JSON, in another form (`--output yaml`); nil leaves it as it is.
     var recordText: (@Sendable (String) -> String)?
 

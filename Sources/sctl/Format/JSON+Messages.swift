@@ -28,9 +28,13 @@ extension HealthNodeHealth: JSONMessage {
         [
             "os_name": osName, "os_version": osVersion, "started_at": hasStartedAt ? startedAt : nil, "cpus": cpus,
             "memory_total": memoryTotal, "memory_free": memoryFree, "memory_used": memoryUsed,
-            "problems": problems, "warnings": warnings,
+            "problems": problems, "warnings": warnings, "waiting": waiting,
         ]
     }
+}
+
+extension HealthWaitingHost: JSONMessage {
+    var members: KeyValuePairs<String, any JSONValue> { ["name": name, "address": address] }
 }
 
 extension NameserverRecord: JSONMessage {

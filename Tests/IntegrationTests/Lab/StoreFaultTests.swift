@@ -109,7 +109,7 @@ struct StoreFaultTests {
             TemporaryDirectory.remove(replaced.dataDirectory)
             try await first.write("old-0", "meanwhile")
             wanted["old-0"] = ["meanwhile"]
-            try await replaced.start()
+            try await replaced.start(approvedBy: first)
             try await cluster.agree(on: wanted)
             for number in 1..<5 {
                 try await replaced.write("old-\(number)", "by the second")

@@ -86,8 +86,8 @@ import Testing
     private func isRefused(_ change: (inout Service) -> Void, mounts: [String] = []) -> Bool {
         var service = Service(name: "web", image: "nginx")
         change(&service)
-        let permissions = Permissions(roles: { _ in .deploy }, allowedMounts: mounts)
-        return (try? permissions.check(App(name: "shop", services: [service]), by: .unix(path: ""))) == nil
+        let requester = Requester(role: .deploy, policy: PrivilegePolicy(allowedMounts: mounts))
+        return (try? requester.checkAccess(to: App(name: "shop", services: [service]))) == nil
     }
 
     @Test(arguments: [

@@ -17,6 +17,7 @@ struct NearbyHostsTests {
     @Test(
         arguments: [
             ("10.0.0.2", "10.0.0.1", nil, true), ("10.0.1.2", "10.0.0.1", nil, false),
+            ("[::ffff:10.0.0.2]", "[::ffff:10.0.0.1]", nil, true),
             // Users of this host, also where the kernel does not say who they are.
             ("10.0.0.1", "10.0.0.1", 0, true), ("10.0.0.1", "10.0.0.1", 1000, false),
             ("10.0.0.1", "10.0.0.1", nil, false),
@@ -32,5 +33,15 @@ struct NearbyHostsTests {
             certificate: nil
         )
         #expect(NearbyHosts.contain(caller, of: Self.own, excluding: "own0") == isNear)
+    }
+
+    @Test(arguments: [
+        ("10.0.0.2", "10.0.0.1", true), ("172.31.0.2", "172.31.0.1", true), ("192.168.1.2", "192.168.1.1", true),
+        ("172.32.0.2", "172.32.0.1", false), ("100.64.0.2", "100.64.0.1", false), ("203.0.113.2", "10.0.0.1", false),
+        ("10.0.0.2", "203.0.113.1", false), ("[fd00::2]", "[fd00::1]", false),
+    ])
+    func theInitialWindowNeedsPrivateAddressesAtBothEnds(client: String, server: String, isPrivate: Bool) {
+        let caller = Caller.tcp(.init(client: "\(client):41000", server: "\(server):9000"))
+        #expect(NearbyHosts.usesPrivateAddresses(caller) == isPrivate)
     }
 }

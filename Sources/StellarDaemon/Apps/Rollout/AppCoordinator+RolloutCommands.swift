@@ -22,6 +22,7 @@ extension AppCoordinator {
             for _ in 0..<Self.maximumTries {
                 let (present, basis) = try book.current.basis(name)
                 guard let present, let basis else { throw AppError.notFound(name) }
+                try Requester.current.checkAccess(toExisting: present)
                 guard present.rollout != nil else {
                     throw AppError(.failedPrecondition, "no rollout of \(name) is under way")
                 }

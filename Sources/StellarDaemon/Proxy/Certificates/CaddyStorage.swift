@@ -101,6 +101,20 @@ struct CaddyStorage: Sendable {
         for host in names("certificates/local") { try? Disk.removeDirectory("\(directory)/certificates/local/\(host)") }
     }
 
+    /// Removes the CA for private names and its certificates, unless they are of this generation.
+    ///
+    /// - Returns: whether a CA was removed.
+    func discardAuthority(before generation: String) throws -> Bool {
+        let marker = "\(directory)/authority-generation"
+        guard ProcFile.read(marker) != generation else { return false }
+        let hadAuthority = hasAuthority
+        try Disk.removeDirectory("\(directory)/\(SharedPlace.authority)")
+        removeOwnCertificates()
+        try Disk.makeDirectory(directory, mode: 0o700)
+        try Disk.replace(marker, with: generation, mode: 0o600, isDurable: true)
+        return hadAuthority
+    }
+
     // MARK: Locks
 
     /// Caddy orders nothing for a host while there is this file. One that is older than ten seconds does not count.

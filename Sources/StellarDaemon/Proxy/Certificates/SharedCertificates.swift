@@ -36,6 +36,8 @@ actor SharedCertificates {
     /// Another authority costs a restart of Caddy, and requests. One that ran before this daemon keeps its own: in a cluster that
     /// was just secured, each has one.
     private var keepsAuthority = true
+    /// The generation of the CA for private names; empty until the first rotation.
+    private var generation = ""
 
     init(
         storage: CaddyStorage,
@@ -93,13 +95,13 @@ actor SharedCertificates {
         let keys = await keys().map { $0.derived(for: "proxy storage") }
         guard let key = keys.first else { return false }
         if keys != knownKeys { (knownKeys, known) = (keys, [:]) }
+        var hasNewAuthority = try kind == nil && discardReplacedAuthority()
         var here = storage.written().filter { $0.key.kind == kind ?? $0.key.kind }
         let shared = readShared(keys).filter { $0.key.kind == kind ?? $0.key.kind }
         // The kernel dates files in steps of some milliseconds. Of two authorities of the same age, that of the store stays.
         for (place, date) in here where place.kind == .authority && shared[place] == date {
             if storage.read(place) != files(of: place, keys) { here[place] = date + 1 }
         }
-        var hasNewAuthority = false
         var changes: [StoreChange] = []
         for step in SharingStep.steps(here: here, shared: shared, now: WallClock.nanoseconds()) {
             switch step {
@@ -112,13 +114,38 @@ actor SharedCertificates {
                 try storage.write(files, to: place)
                 guard place.kind == .authority else { continue }
                 storage.removeOwnCertificates()
-                hasNewAuthority = here[place] != nil
+                if here[place] != nil { hasNewAuthority = true }
             case .forget(let place): changes.append(StoreChange(StoreBucket.proxy, place.path, nil))
             case .remove(let place): storage.remove(place)
             }
         }
         if !changes.isEmpty { try await store.write(changes) }
         return hasNewAuthority
+    }
+
+    /// Changes with each ``replaceAuthority(in:)``. It is not a ``SharedPlace``.
+    private static let generationKey = "authority-generation"
+
+    /// Makes all nodes discard the CA for private names. Their proxies restart and agree on a new one.
+    static func replaceAuthority(in store: any StorePort) async throws {
+        var random = RandomSource.system
+        try await store.write([StoreChange(StoreBucket.proxy, generationKey, Array(random.bytes(16).hexadecimal.utf8))])
+    }
+
+    /// - Returns: whether this node had a CA of an earlier generation.
+    private func discardReplacedAuthority() throws -> Bool {
+        guard let value = store.value(StoreBucket.proxy, Self.generationKey)?.value else { return false }
+        let newest = String(decoding: value, as: UTF8.self)
+        guard newest != generation else { return false }
+        let wasDiscarded = try storage.discardAuthority(before: newest)
+        generation = newest
+        known = [:]
+        return wasDiscarded
+    }
+
+    /// The associated data of a stored entry. With the generation in it, a replaced CA cannot be read back from the store.
+    private func label(of place: SharedPlace) -> [UInt8] {
+        Array((place.path + (place.kind == .authority ? generation : "")).utf8)
     }
 
     private func readShared(_ keys: [GossipKey]) -> [SharedPlace: Int64] {
@@ -134,13 +161,13 @@ actor SharedCertificates {
     private func seal(_ files: SharedFiles, _ place: SharedPlace, _ key: GossipKey) throws -> [UInt8] {
         var random = SystemRandomNumberGenerator()
         let nonce = SealedBlock.Nonce(using: &random)
-        return try SealedBlock.seal(files.encoded, key: key, nonce: nonce, authenticating: Array(place.path.utf8))
+        return try SealedBlock.seal(files.encoded, key: key, nonce: nonce, authenticating: label(of: place))
     }
 
     /// - Returns: nil where no key fits.
     private func files(of place: SharedPlace, _ keys: [GossipKey]) -> SharedFiles? {
         guard let value = store.value(StoreBucket.proxy, place.path)?.value else { return nil }
-        let label = Array(place.path.utf8)
+        let label = label(of: place)
         return (try? SealedBlock.open(value[...], keys: keys, authenticating: label)).flatMap { SharedFiles($0) }
     }
 
