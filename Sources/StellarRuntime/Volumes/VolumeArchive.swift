@@ -1,4 +1,3 @@
-import Glibc
 package import NIOCore
 
 /// Volumes as tar archives, by the host's `tar`: with owners, modes, sparse files and extended attributes.
@@ -25,22 +24,19 @@ package enum VolumeArchive {
 
     /// Unpacks an archive into an empty folder.
     ///
-    /// - Parameter next: the next bytes; nil at the end.
+    /// - Parameter next: Returns the next bytes, or nil at the end. On success it has been read to its end.
     package static func unpack(into folder: String, _ next: () async throws -> ByteBuffer?) async throws {
         let input = try await CommandInput()
         defer { input.close() }
         async let end = run(["-xpf", input.path, "--same-owner", "-C", folder]) { input.close() }
-        do {
-            while let bytes = try await next() { try await input.write(bytes) }
-            input.end()
-        } catch is ChannelError {
-            // tar has ended, and says why.
-        } catch let error as IOError where error.errnoCode == EPIPE {
-            // The same, during a write.
-            input.end()
-        }
+        var bytes = try await next()
+        // A write fails if tar has exited. Its status says whether that is an error.
+        while let part = bytes, (try? await input.write(part)) != nil { bytes = try await next() }
+        input.end()
         let result = try await end
         guard result.status == 0 else { throw Failure(description: result.reason) }
+        // tar exits at the end marker and ignores the padding after it, but the caller's checksum includes the padding.
+        while bytes != nil { bytes = try await next() }
     }
 
     /// - Parameter ended: called when tar has ended, however it did.

@@ -180,6 +180,22 @@ struct VolumeFoldersTests {
         }
     }
 
+    /// tar exits at the end marker, before the padding. The checksum covers the padding and comes after it.
+    @Test func anArchiveIsReadToItsEndAfterTarHasExited() async throws {
+        try await with { _, folders, folder in
+            try TemporaryDirectory.write("small".utf8, to: "\(folder)/lower/data/file")
+            var parts: [ByteBuffer] = []
+            try await VolumeArchive.pack("\(folder)/lower/data") { parts.append($0) }
+            // More padding than a pipe holds, so that tar always exits first.
+            var rest = (parts + Array(repeating: ByteBuffer(repeating: 0, count: 10_240), count: 200))[...]
+            let new = try folders.begin()
+            try await VolumeArchive.unpack(into: new) { rest.popFirst() }
+            let unread = rest.count
+            #expect(unread == 0)
+            #expect(try String(contentsOfFile: "\(new)/file", encoding: .utf8) == "small")
+        }
+    }
+
     /// tar leaves out what is gone, and ends as if nothing were wrong.
     @Test func anArchiveOfARemovedVolumeIsNotWhole() async throws {
         try await with { root, folders, _ in
