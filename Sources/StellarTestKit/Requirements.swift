@@ -63,6 +63,11 @@ extension Requirement {
         } && finds(["iptables"])
     }
 
+    /// Loop devices with ext4.
+    package static let loop = Requirement("loop", remedy: "as root, modprobe loop; apt-get install e2fsprogs") {
+        access("/dev/loop-control", W_OK) == 0 && finds(["mkfs.ext4"])
+    }
+
     /// A registry to push to and pull from.
     package static let registry = Requirement("registry", remedy: "apt-get install docker-registry") {
         finds(["docker-registry"])

@@ -57,6 +57,8 @@ extension ContainerRuntime {
             record.snapshotKey = id
             record.extensions = specification.extensions.mapValues(\.any)
             if isMapped { try await mapUsers(of: &record, specification, mounts) }
+            // The native snapshotter has copied the image, and the container restarts from that copy after a reboot.
+            if mounts.first?.type == "bind" { try await SnapshotFlush.flush(mounts, name: "container \"\(id)\"") }
             try await createRecord(record)
         } catch {
             await removeUnrecorded(id, snapshotter: service.snapshotter)

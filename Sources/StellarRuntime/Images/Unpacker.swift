@@ -104,6 +104,7 @@ struct Unpacker: Sendable {
                     "\(thing) is corrupt: the configuration says it unpacks to \(diffID), it is \(applied)"
                 )
             }
+            try await SnapshotFlush.flush(mounts, name: thing)
             var commit = ContainerdSnapshotsCommitSnapshotRequest()
             commit.snapshotter = snapshotter
             commit.name = target.description

@@ -60,6 +60,52 @@ struct PullTests {
         }
     }
 
+    /// containerd's root is on a loop device. A copy of the device's file has only the blocks that the kernel has written, like a
+    /// disk after a power cut.
+    @Test(.requires(.loop), arguments: ["overlayfs", "native"])
+    func aPulledImageSurvivesAPowerCut(snapshotter: String) async throws {
+        try await with { setting in
+            let containerd = setting.containerd
+            let root = "\(containerd.directory)/root"
+            let disk = "\(setting.directory)/disk"
+            await containerd.stop()
+            try await ChildProcess.check("mkfs.ext4", ["-q", disk, "64M"])
+            try await ChildProcess.check("mount", ["-o", "loop", disk, root])
+            try await containerd.start()
+            // containerd's own files from its first start are not the subject here.
+            try await ChildProcess.check("sync", ["--file-system", root])
+            let builder = try await ImageBuilder.busybox(
+                command: ["/bin/cat", "/etc/motd"],
+                further: [[.init("etc/motd", .text("intact\n"))]]
+            )
+            let name = try await builder.build(in: setting.directory).push(to: setting.registry, "team/hello")
+            var options = PullOptions()
+            options.snapshotter = snapshotter
+            try await setting.runtime.pull(name, options: options)
+
+            await containerd.stop(crash: true)
+            try await ChildProcess.check("cp", [disk, "\(disk).cut"])
+            // This also unmounts the first disk.
+            await containerd.losePower()
+            try await ChildProcess.check("mount", ["-o", "loop", "\(disk).cut", root])
+            try await containerd.start()
+            let output = "\(setting.directory)/output"
+            try await containerd.ctr(
+                "run",
+                "--rm",
+                "--snapshotter",
+                snapshotter,
+                "--log-uri",
+                "file://\(output)",
+                name,
+                "cut"
+            )
+            try await eventually("the container has printed its file") {
+                (try? String(contentsOfFile: output, encoding: .utf8)) == "intact\n" ? true : nil
+            }
+        }
+    }
+
     @Test(arguments: ImageBuilder.Compression.allCases)
     func pulledImagesWorkWithCtr(_ compression: ImageBuilder.Compression) async throws {
         try await with { setting in
