@@ -12,6 +12,9 @@ extension StringProtocol {
 
     package var isAbsolutePath: Bool { utf8.first == UInt8(ascii: "/") }
 
+    /// Whether this absolute path is `/dev`, `/proc` or `/sys`, or lies below one of them.
+    package var isKernelPath: Bool { ["dev", "proc", "sys"].contains(pathParts.first) }
+
     /// Whether it is somewhere in a folder, and not that folder itself.
     package func isPath(below folder: some StringProtocol) -> Bool {
         let (own, other) = (pathParts, folder.pathParts)

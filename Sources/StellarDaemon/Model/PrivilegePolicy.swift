@@ -28,6 +28,9 @@ struct PrivilegePolicy: Sendable {
         if service.endpoints.contains(where: { $0.http?.readsHost == true }) {
             found.append("files or variables of the node in settings of the proxy")
         }
+        // runc trusts the files there while it still has root's rights on the node.
+        let destinations = service.mounts.map(\.destination) + service.volumes.map(\.destination)
+        found += destinations.filter { $0.isKernelPath && $0.pathParts != ["dev", "shm"] }.map { "a mount at \($0)" }
         found += service.mounts.filter { !isAllowed($0) }.map { mount in
             mount.type == "bind"
                 ? "the mount of \(mount.source) (see --allowed-mount)" : "a mount of type \(mount.type)"

@@ -1,6 +1,6 @@
 import StellarCore
 
-/// The file systems of a container: the kernel's, the daemon's files, the service's own, in the order runc mounts them.
+/// The file systems of a container, in the order in which runc mounts them.
 enum SpecMounts {
     static func make(_ input: SpecInput) -> [OCISpecification.Mount] {
         // A mount of /data must not hide one of /data/db.
@@ -9,7 +9,10 @@ enum SpecMounts {
         }.map { mount(of: $0.element, input.host) }
         let taken = Set(own.map(\.destination))
         // A mount of the service at /dev/shm or /etc/hosts replaces the default one.
-        return (kernel(input) + files(input)).filter { !taken.contains($0.destination) } + own
+        let all = (kernel(input) + files(input)).filter { !taken.contains($0.destination) } + own
+        // A link in the image or in a volume can lead any destination to /dev, whose files runc trusts. Mounting /dev, /proc and
+        // /sys last covers whatever got there that way.
+        return all.filter { !$0.destination.isKernelPath } + all.filter(\.destination.isKernelPath)
     }
 
     private static func depth(_ mount: StellarCore.Mount) -> Int { mount.destination.pathParts.count }

@@ -23,8 +23,6 @@ package struct VolumeFolders: Sendable {
     private static let count = Atomic(0)
     /// The most volumes that an image may declare. Real ones have a few.
     private static let maximumImageVolumes = 32
-    /// What the kernel shows there belongs to each container, and runc mounts nothing over it.
-    private static let kernelFolders = ["/proc", "/sys", "/dev"]
 
     package func path(_ id: VolumeID) -> String { "\(directory)/\(id)" }
 
@@ -182,7 +180,7 @@ package struct VolumeFolders: Sendable {
         let covered = service.mounts.map(\.destination) + service.volumes.map(\.destination)
         let declared = image.volumes.filter { folder in
             folder.isAbsolutePath && !folder.pathParts.contains("..") && !folder.pathParts.isEmpty
-                && !(covered + Self.kernelFolders).contains { folder.pathParts.starts(with: $0.pathParts) }
+                && !folder.isKernelPath && !covered.contains { folder.pathParts.starts(with: $0.pathParts) }
         }
         guard declared.count <= Self.maximumImageVolumes else {
             throw SpecError(

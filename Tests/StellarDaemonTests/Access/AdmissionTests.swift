@@ -144,6 +144,15 @@ import Testing
         #expect(!isRefused { $0.mounts = [Mount(type: "tmpfs", destination: "/t")] })
     }
 
+    @Test(arguments: ["/dev", "//dev/./pts/", "/dev/shm/link", "/proc", "/proc/sys", "/sys", "/sys/fs/cgroup"])
+    func deployMountsNothingOverTheKernelsDirectories(destination: String) {
+        #expect(isRefused { $0.volumes = [Volume(name: "data", destination: destination)] })
+        #expect(isRefused { $0.mounts = [Mount(type: "tmpfs", destination: destination)] })
+        #expect(isRefused({ $0.mounts = [Mount(source: "/srv", destination: destination)] }, mounts: ["/srv"]))
+        #expect(!isRefused { $0.volumes = [Volume(name: "data", destination: "/devices" + destination)] })
+        #expect(!isRefused { $0.mounts = [Mount(type: "tmpfs", destination: "/dev/shm/")] })
+    }
+
     @Test func deployMountsOnlyWhatIsAllowed() {
         func isRefused(_ source: String) -> Bool {
             self.isRefused({ $0.mounts = [Mount(source: source, destination: "/d")] }, mounts: ["/srv/apps/"])

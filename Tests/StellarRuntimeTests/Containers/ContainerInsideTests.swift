@@ -249,4 +249,18 @@ struct ContainerInsideTests {
     private func real(_ path: String) async throws -> String {
         try await ChildProcess.check("readlink", ["-f", path]).split(separator: "\n").joined()
     }
+
+    /// runc follows links in a mount's destination, and later trusts files such as `/dev/null` and `/dev/pts`.
+    @Test func aLinkInTheImageDoesNotPutAMountOverDev() async throws {
+        try await Workshop.with(configure: { $0.layers.append([.init("data", .link(to: "/dev"))]) }) { shop in
+            let source = "\(shop.folder)/source"
+            try FileManager.default.createDirectory(atPath: source, withIntermediateDirectories: true)
+            try TemporaryDirectory.write([], to: "\(source)/planted")
+            let result = try await shop.run("demo.web.0", "ls /dev") {
+                $0.mounts = [Mount(source: source, destination: "/data")]
+            }
+            #expect(result.output.contains("null") && !result.output.contains("planted"), "\(result)")
+            #expect(try FileManager.default.contentsOfDirectory(atPath: source) == ["planted"])
+        }
+    }
 }

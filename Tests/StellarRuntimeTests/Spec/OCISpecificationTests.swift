@@ -61,6 +61,9 @@ struct OCISpecificationTests {
             #""resources":{"devices":[{"access":"rwm","allow":false}],"pids":{"limit":4096}},"#,
             #""sysctl":{"net.ipv4.ip_unprivileged_port_start":"0","#,
             #""net.ipv4.ping_group_range":"0 2147483647"}},"mounts":["#,
+            #"{"destination":"/etc/hosts","options":["rbind","rprivate","rw"],"source":"/d/hosts","type":"bind"},"#,
+            #"{"destination":"/etc/resolv.conf","options":["rbind","rprivate","rw"],"#,
+            #""source":"/d/resolv.conf","type":"bind"},"#,
             #"{"destination":"/proc","options":["nosuid","noexec","nodev"],"source":"proc","type":"proc"},"#,
             #"{"destination":"/dev","options":["nosuid","strictatime","mode=755","size=65536k"],"#,
             #""source":"tmpfs","type":"tmpfs"},"#,
@@ -71,10 +74,7 @@ struct OCISpecificationTests {
             #"{"destination":"/dev/mqueue","options":["nosuid","noexec","nodev"],"source":"mqueue","type":"mqueue"},"#,
             #"{"destination":"/sys","options":["nosuid","noexec","nodev","ro"],"source":"sysfs","type":"sysfs"},"#,
             #"{"destination":"/sys/fs/cgroup","options":["nosuid","noexec","nodev","relatime","ro"],"#,
-            #""source":"cgroup","type":"cgroup"},"#,
-            #"{"destination":"/etc/hosts","options":["rbind","rprivate","rw"],"source":"/d/hosts","type":"bind"},"#,
-            #"{"destination":"/etc/resolv.conf","options":["rbind","rprivate","rw"],"#,
-            #""source":"/d/resolv.conf","type":"bind"}],"ociVersion":"1.0.2","#,
+            #""source":"cgroup","type":"cgroup"}],"ociVersion":"1.0.2","#,
             #""process":{"args":["redis-server"],"capabilities":{"bounding":[\#(capabilities)],"#,
             #""effective":[\#(capabilities)],"permitted":[\#(capabilities)]},"cwd":"/data","#,
             #""env":["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin","#,
@@ -279,7 +279,7 @@ struct OCISpecificationTests {
         }
     }
 
-    @Test func mountsOfTheServiceComeLastAndReplaceDefaults() throws {
+    @Test func mountsOfTheServiceReplaceDefaultsAndPrecedeTheKernels() throws {
         let mounts = try make {
             $0.service.mounts = [
                 .init(type: "bind", source: "/srv", destination: "/data", options: ["ro"]),
@@ -287,11 +287,14 @@ struct OCISpecificationTests {
                 .init(type: "bind", source: "/h", destination: "/etc/hosts", options: ["bind"]),
             ]
         }.mounts
-        #expect(mounts.suffix(3).map(\.destination) == ["/data", "/dev/shm", "/etc/hosts"])
+        #expect(
+            mounts.map(\.destination).drop { $0 != "/data" }.starts(with: ["/data", "/etc/hosts", "/proc", "/dev"])
+        )
+        #expect(mounts.last?.destination == "/dev/shm")
         #expect(mounts.filter { $0.destination == "/dev/shm" }.count == 1)
         #expect(mounts.filter { $0.destination == "/etc/hosts" }.map(\.source) == ["/h"])
         #expect(mounts.first { $0.destination == "/data" }?.options == ["rbind", "ro", "rro"])
-        #expect(mounts.last?.options == ["bind"])
+        #expect(mounts.first { $0.destination == "/etc/hosts" }?.options == ["bind"])
         #expect(mounts.first { $0.destination == "/dev/shm" }?.source == "tmpfs")
     }
 
@@ -300,7 +303,7 @@ struct OCISpecificationTests {
             try make {
                 $0.host.setsMountsRecursively = recursive
                 $0.service.mounts = [.init(type: "bind", source: "/srv", destination: "/data", options: options)]
-            }.mounts.last?.options
+            }.mounts.first { $0.type == "bind" && $0.source == "/srv" }?.options
         }
         #expect(try options(["ro"], recursive: true) == ["rbind", "ro", "rro"])
         #expect(try options(["ro"], recursive: false) == ["rbind", "ro"])
