@@ -49,6 +49,10 @@ static inline CURLcode CCurl_setProgressCallback(CURL *handle, curl_xferinfo_cal
     return curl_easy_setopt(handle, CURLOPT_XFERINFOFUNCTION, callback);
 }
 
+static inline CURLcode CCurl_setConnectedCallback(CURL *handle, curl_prereq_callback callback) {
+    return curl_easy_setopt(handle, CURLOPT_PREREQFUNCTION, callback);
+}
+
 static inline CURLcode CCurl_getLong(CURL *handle, CURLINFO info, long *value) {
     return curl_easy_getinfo(handle, info, value);
 }

@@ -165,8 +165,12 @@ actor RegistryAuthority {
         query.append(("scope", challenge.parameters["scope"] ?? scope))
         let secrets = Self.secrets(credentials, for: server, of: endpoint.base)
         var request = HTTPRequest(.get, server.text, timeouts: template.timeouts)
-        // A token server on the registry's host has the registry's TLS settings.
-        if let own = URLParts(endpoint.base), own.isSameOrigin(as: server) { request.tls = template.tls }
+        request.allowsLocalAddresses = endpoint.isConfigured
+        // A token server on the registry's own host and port has the registry's settings.
+        if let own = URLParts(endpoint.base), own.isSameOrigin(as: server) {
+            request.tls = template.tls
+            request.allowsLocalAddresses = template.allowsLocalAddresses
+        }
         switch secrets {
         case .identityToken(let token):
             query += [("grant_type", "refresh_token"), ("refresh_token", token), ("client_id", "stellar")]

@@ -13,6 +13,9 @@ package struct RegistryEndpoint: Sendable, Hashable {
     package var namespace: String?
     /// A registry with TLS redirected to this server, which has no TLS: it gets no password.
     package var isUnprotected = false
+    /// Whether the node's administrator named this server in a hosts.toml. Only then may its redirects and its token server lead
+    /// to other servers on loopback or link-local addresses.
+    package var isConfigured = false
     /// How long to wait for a connection, by the registry's hosts.toml.
     package var dialTimeout: Duration?
     /// Whether another server follows: then nobody waits long for this one.
@@ -49,6 +52,7 @@ package struct RegistryEndpoint: Sendable, Hashable {
                 headers: host.headers,
                 dialTimeout: host.dialTimeout
             )
+            endpoint.isConfigured = !host.address.isEmpty
             let itself = registry == "docker.io" ? ["docker.io", "registry-1.docker.io"] : [registry]
             if !itself.contains(endpoint.authority) { endpoint.namespace = registry }
             return endpoint
@@ -58,7 +62,7 @@ package struct RegistryEndpoint: Sendable, Hashable {
         if let server = file?.server {
             endpoints.append(endpoint(server, address: server.address.isEmpty ? itself : server.address))
         } else {
-            endpoints.append(endpoint(HostsFile.Host(address: itself), address: itself))
+            endpoints.append(endpoint(HostsFile.Host(address: ""), address: itself))
         }
         for index in endpoints.indices.dropLast() { endpoints[index].hasNext = true }
         return endpoints

@@ -119,6 +119,7 @@ extension RegistrySession {
             let authorization = await authority.header(for: place)
             var request = isHome ? template : Self.stranger(template, headers)
             request.url = url
+            request.allowsLocalAddresses = isHome || endpoint.isConfigured
             if let authorization { request.headers.append(HTTPHeader("Authorization", authorization)) }
             let step: Step<R>
             do {
@@ -294,6 +295,7 @@ extension RegistryEndpoint {
             capabilities: [],
             namespace: registry
         )
+        target.isConfigured = isConfigured
         target.isUnprotected = base.hasPrefix("https:") && target.base.lowercased().hasPrefix("http:")
         return target
     }

@@ -203,6 +203,34 @@ struct RegistrySessionTests {
         }
     }
 
+    /// Names a registry in a hosts.toml, as the node's administrator would.
+    private func configure(_ host: String, in directory: String) throws {
+        try FileManager.default.createDirectory(atPath: "\(directory)/\(host)", withIntermediateDirectories: true)
+        try TemporaryDirectory.write("server = \"http://\(host)\"\n".utf8, to: "\(directory)/\(host)/hosts.toml")
+    }
+
+    /// Anyone who deploys chooses the registry, and can even run it behind a published port of the node.
+    @Test(
+        arguments: ["127.0.0.1", "localhost", "app.localhost", "0x7f.1", "0.0.0.0", "[::ffff:127.0.0.1]"],
+        [false, true]
+    )
+    func aRegistryCannotSendTheDaemonToLoopback(address: String, isRealm: Bool) async throws {
+        try await FakeRegistry.with({ _ in .init(200, body: Array(#"{"token":"secret"}"#.utf8)) }) { victim in
+            let url = "http://" + victim.host.replacing("127.0.0.1", with: address) + "/stop"
+            let header = isRealm ? ("WWW-Authenticate", "Bearer realm=\"\(url)\"") : ("Location", url)
+            try await FakeRegistry.with({ _ in .init(isRealm ? 401 : 307, headers: [header]) }) { fake in
+                let error = await #expect(throws: ImageError.self) { try await fetch(fake.host) }
+                #expect(error?.message.contains("hosts.toml") == true, "\(String(describing: error))")
+                #expect(victim.requests.isEmpty)
+                try await TemporaryDirectory.with { directory in
+                    try configure(fake.host, in: directory)
+                    _ = try? await fetch(session(fake.host, hosts: directory))
+                }
+                #expect(!victim.requests.isEmpty, "a configured registry may do that")
+            }
+        }
+    }
+
     @Test func expiredTokensAreRenewed() async throws {
         try await TemporaryDirectory.with { directory in
             let tokens = Recorded(0)
@@ -457,7 +485,8 @@ struct RegistrySessionTests {
                 try await TemporaryDirectory.with { directory in
                     let (config, auth) = ("\(directory)/config.json", Data("u:p".utf8).base64EncodedString())
                     try TemporaryDirectory.write(#"{"auths":{"\#(fake.host)":{"auth":"\#(auth)"}}}"#.utf8, to: config)
-                    #expect(try await fetch(session(fake.host, config: config)) == Self.blob)
+                    try configure(fake.host, in: directory)
+                    #expect(try await fetch(session(fake.host, config: config, hosts: directory)) == Self.blob)
                 }
                 #expect(other.requests.allSatisfy { $0.headers["authorization"]?.hasPrefix("Basic") != true })
                 #expect(other.requests.map(\.path).filter { $0 == "/blob" }.count == 2)

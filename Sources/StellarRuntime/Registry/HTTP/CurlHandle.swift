@@ -60,13 +60,21 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
             guard let context else { return 1 }
             return Unmanaged<HTTPTransfer>.fromOpaque(context).takeUnretainedValue().isOver ? 1 : 0
         }
-        let code = withExtendedLifetime(transfer) {
+        let check = request.allowsLocalAddresses ? nil : LocalAddressCheck(url: request.url)
+        check?.install(on: handle)
+        let code = withExtendedLifetime((transfer, check)) {
             guard let body = request.body else { return curl_easy_perform(handle) }
             return body.withUnsafeBytes { bytes in
                 CCurl_setOffset(handle, CURLOPT_POSTFIELDSIZE_LARGE, curl_off_t(bytes.count))
                 CCurl_setPointer(handle, CURLOPT_POSTFIELDS, UnsafeMutableRawPointer(mutating: bytes.baseAddress))
                 return curl_easy_perform(handle)
             }
+        }
+        if let address = check?.refused {
+            let message =
+                "refusing to follow it to \(address), a loopback or link-local address; "
+                + "to allow that, name the registry as 'server' in its hosts.toml"
+            return .failure(HTTPFailure(.invalid, message))
         }
         return code == CURLE_OK ? .success(()) : .failure(failure(code))
     }

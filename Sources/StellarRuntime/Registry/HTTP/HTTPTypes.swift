@@ -15,6 +15,8 @@ package struct HTTPRequest: Sendable {
     package var body: Data?
     package var tls: TLSSettings
     package var timeouts: HTTPTimeouts
+    /// Whether the request may go to a loopback or link-local address. Turn it off for a URL that a server chose.
+    package var allowsLocalAddresses = true
 
     package init(
         _ method: Method = .get,
