@@ -1,4 +1,5 @@
 import Glibc
+import StellarCore
 import StellarSystem
 import StellarTestKit
 import Testing
@@ -92,6 +93,27 @@ struct StartTests {
         // By name: a child of another test may also have the socket until it execs its program.
         let name = ProcFile.read("/proc/self/comm").map { String($0.dropLast()) }
         #expect(PortHolder.ofTCP(port: Int(UInt16(bigEndian: address.sin_port)))?.program == name)
+    }
+
+    /// Java and Python's gRPC listen on IPv4 addresses with IPv6 sockets.
+    @Test func aProgramOnAMappedAddressKeepsItsPort() throws {
+        let descriptor = socket(AF_INET6, Int32(SOCK_STREAM.rawValue), 0)
+        defer { close(descriptor) }
+        let number = try LoopbackPort.free()
+        var address = sockaddr_in6()
+        address.sin6_family = sa_family_t(AF_INET6)
+        address.sin6_port = number.bigEndian
+        inet_pton(AF_INET6, "::ffff:127.0.0.1", &address.sin6_addr)
+        let isBound = withUnsafePointer(to: address) { pointer in
+            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
+                bind(descriptor, $0, socklen_t(MemoryLayout<sockaddr_in6>.size)) == 0
+            }
+        }
+        try #require(isBound && listen(descriptor, 1) == 0)
+        func holder(_ text: String) throws -> PortHolder? { PortHolder.of(try PublishedPort.parse(text), gateway: nil) }
+        #expect(try holder("\(number):80") != nil)
+        #expect(try holder("127.0.0.1:\(number):80") != nil)
+        #expect(try holder("192.0.2.1:\(number):80") == nil)
     }
 
     @Test func statusesShowIfARestartCannotHelp() {

@@ -29,7 +29,7 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
     /// - Parameter gateway: this node's, which no port is published on: the nameserver is there.
     static func of(_ port: PublishedPort, gateway: IPv4Address?) -> PortHolder? {
         let isTCP = port.transport == .tcp
-        // A socket for IPv6 takes connections of IPv4, too, if it is for all addresses.
+        // An IPv6 socket also accepts IPv4 if it is bound to `::` or to an IPv4-mapped address.
         let tables = isTCP ? ["/proc/net/tcp", "/proc/net/tcp6"] : ["/proc/net/udp", "/proc/net/udp6"]
         return holder(tables: tables, state: isTCP ? listening : unconnected) { address, number in
             guard port.ports.contains(number) else { return false }
@@ -109,14 +109,15 @@ extension PublishedPort.Place {
 }
 
 extension IPv4Address {
-    /// Reads an address of `/proc/net/tcp`: a number in the machine's byte order. Of `tcp6`, only the address for all is one.
+    /// Reads an address of `/proc/net/tcp` or `tcp6`: one or four 32-bit words in the machine's byte order. Of IPv6 addresses it
+    /// accepts only `::` and `::ffff:a.b.c.d` (RFC 4291, section 2.5.5.2).
     fileprivate init?(table text: Substring) {
-        if text.count == 32, text.allSatisfy({ $0 == "0" }) {
-            self.init(rawValue: 0)
-        } else if text.count == 8, let number = UInt32(text, radix: 16) {
-            self.init(rawValue: UInt32(bigEndian: number))
-        } else {
-            return nil
+        let words = stride(from: 0, to: text.count, by: 8).map { start in
+            UInt32(text.dropFirst(start).prefix(8), radix: 16).map(UInt32.init(bigEndian:))
         }
+        guard let last = words.last ?? nil,
+            words.count == 1 || words == [0, 0, 0, 0] || words == [0, 0, 0xFFFF, last]
+        else { return nil }
+        self.init(rawValue: last)
     }
 }
