@@ -174,7 +174,7 @@ struct ReplicaStreamTests {
     /// Commands in containers of their own, of which nothing is left.
     private func ownContainers(_ first: Node, _ second: Node, _ image: String) async throws {
         let failed = try await first.run("run", image, "--", "sh", "-c", "hostname; exit 5")
-        #expect(failed.status == 5 && failed.output.hasPrefix("run.busybox."), "\(failed)")
+        #expect(failed.status == 5 && failed.output.contains(/^run-[0-9a-f]+\.busybox\./), "\(failed)")
         let like = try await second.run(
             "run",
             "-e",

@@ -81,6 +81,43 @@ struct VolumeTests {
         }
     }
 
+    /// Two database servers on one data directory corrupt it. Each start of the service's command adds a line to the log.
+    @Test(arguments: [false, true]) func aServiceNeverRunsTwiceOnItsData(isBindMount: Bool) async throws {
+        try await StellarHost.with { host in
+            let image = try await host.push("busybox", .busybox())
+            let mount = #""mounts": [{"source": "\#(host.directory)/srv", "destination": "/data", "create": true}]"#
+            let text = app(image, "started", volumes: isBindMount ? "" : #""data:/data""#)
+            let file = try host.file("shop.json", text.replacing(#""volumes": []"#, with: mount))
+            func starts() async throws -> Int {
+                try await host.sctl("run", "shop.main", "--", "cat", "/data/log").split(separator: "\n").count
+            }
+            func expectRefusal() async throws {
+                let sctl = [BuiltProduct.path("sctl"), "--addr", host.address]
+                let result = try await ChildProcess.run("timeout", ["60"] + sctl + ["run", "shop.main"])
+                try #require(result.status == 7 && result.errors.contains("shop.main.0"), "\(result)")
+            }
+            try await host.sctl("apps", "create", "-f", file)
+            try await expectRefusal()
+            #expect(try await starts() == 1)
+
+            // Once the service is stopped, one run may have the data. A second run and the replica have to wait.
+            try await host.sctl("apps", "stop", "shop")
+            let run = try BackgroundProcess(
+                BuiltProduct.path("sctl"),
+                ["--addr", host.address, "run", "shop.main"],
+                log: "\(file).log"
+            )
+            defer { run.kill() }
+            try await eventually("the command runs") { try await starts() == 2 ? true : nil }
+            try await expectRefusal()
+            let start = try await host.run("apps", "start", "shop")
+            #expect(start.status != 0 && start.errors.contains("sctl run"), "\(start)")
+            #expect(try await starts() == 2)
+            run.kill()
+            try await eventually("the replica starts by itself") { try await starts() == 3 ? true : nil }
+        }
+    }
+
     /// Who has the whole volume can put a link to `/` in the place of a folder, between our check and the mount.
     @Test func noCommandGetsAFolderThatAnotherContainerCanReplace() async throws {
         try await StellarHost.with { host in

@@ -134,9 +134,10 @@ extension AppDecoder {
             reader.report(fields.path("capabilities"), at: fields.offset("capabilities"), message)
         }
         guard let app, !service.name.isEmpty else { return }
-        if service.api != nil || service.isIsolated, app.utf8.count > ContainerID.maximumTemporaryName {
-            let message =
-                "\"api\" and \"isolated\" need an app name of at most \(ContainerID.maximumTemporaryName) characters; shorten it"
+        // The name is part of the path of the app's socket, which has at most 107 bytes (unix(7)).
+        let longestWithAPI = 28
+        if service.api != nil, app.utf8.count > longestWithAPI {
+            let message = "\"api\" needs an app name of at most \(longestWithAPI) characters; shorten it"
             reader.report(fields.path("name"), at: fields.offset("name"), message)
         }
         let longest = ContainerID(app: app, service: service.name, replica: max(0, service.replicas - 1)).description

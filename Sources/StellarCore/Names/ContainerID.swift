@@ -11,8 +11,6 @@ public struct ContainerID: Sendable, Hashable, LosslessStringConvertible {
 
     /// The most characters of an id: HOST_NAME_MAX of Linux (sethostname(2)). containerd allows more, 76.
     public static let maximumLength = 64
-    /// How much of each name the container of one command has, beside its long number.
-    package static let maximumTemporaryName = (maximumLength - "..999999".count) / 2
     /// The DNS domain of the cluster.
     public static let domain = "stellar"
 

@@ -26,6 +26,7 @@ struct ContainerdPort: RuntimePort {
     var stateDirectory: String
     /// The folder of this node's volumes; nil makes none.
     var volumes: String?
+    let reservations = DataReservations()
     /// Makes a container, while nobody changes the volumes of its replica.
     var usingVolumes: @Sendable (ContainerID, @Sendable () async throws -> Void) async throws -> Void = {
         try await $1()
@@ -127,7 +128,9 @@ struct ContainerdPort: RuntimePort {
         let writer = LogProgram.path.map {
             LogWriter(program: $0, maximumBytes: limits.maxSize, maximumFiles: limits.maxFiles)
         }
-        return try await runtime.createTask(id.description, log: log, writer: writer)
+        return try await reservations.starting(id) {
+            try await runtime.createTask(id.description, log: log, writer: writer)
+        }
     }
 
     func startTask(_ id: ContainerID) async throws {

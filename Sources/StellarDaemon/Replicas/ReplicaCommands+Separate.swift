@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
+import StellarRuntime
 import SwiftProtobuf
 
 /// Commands in containers of their own.
@@ -29,6 +30,8 @@ extension ReplicaCommands {
                 responses
             )
         }
+        let reserved = try await reserveData(of: container, for: start)
+        defer { if let reserved { reservations.release(reserved) } }
         let id = container.slot.id
         do {
             try await prepare(container.slot, responses)
@@ -43,6 +46,18 @@ extension ReplicaCommands {
             await temporary.remove(id)
             throw error
         }
+    }
+
+    /// Reserves the replica's data if the container runs the service's own command and can write to that data.
+    ///
+    /// - Returns: The replica to release afterwards, or nil if nothing was reserved.
+    private func reserveData(of container: Separate, for start: ReplicaExecStart) async throws -> ContainerID? {
+        let canWrite = container.volumes.contains { !$0.readOnly } || !container.slot.service.writableFolders.isEmpty
+        guard start.command.isEmpty, canWrite, let replica = ContainerID(start.name) else { return nil }
+        try await reservations.reserve(replica) {
+            try await runtime.container(replica.description)?.task.map { $0.status != .stopped } ?? false
+        }
+        return replica
     }
 
     private func make(_ container: Separate, beside replica: ContainerID) async throws {
@@ -68,14 +83,21 @@ extension ReplicaCommands {
         }
     }
 
-    /// The id of a new container of one command. Its names are cut, as its number is longer than those of replicas.
-    static func newID(_ app: String, _ service: String) -> ContainerID {
-        func cut(_ name: String) -> String {
-            var name = name.prefix(ContainerID.maximumTemporaryName)
-            while name.last == "-" { name.removeLast() }
-            return String(name)
+    /// Returns the id for a new `sctl run` container. Its number is longer than a replica's, so the service name may be shortened.
+    /// The app name never is: roles, isolation and logs go by it, and a shorter name could be another app's.
+    static func newID(app: String, service: String) throws(ClusterError) -> ContainerID {
+        let number = Int.random(in: numbers)
+        let room = ContainerID.maximumLength - "\(app)..\(numbers.upperBound - 1)".utf8.count
+        guard room > 0 else {
+            let most = app.utf8.count + room - 1
+            throw ClusterError(
+                .invalidArgument,
+                "sctl run needs an app name of at most \(most) characters; use sctl exec, or rename the app"
+            )
         }
-        return ContainerID(app: cut(app), service: cut(service), replica: .random(in: numbers))
+        var name = service.prefix(room)
+        while name.last == "-" { name.removeLast() }
+        return ContainerID(app: app, service: String(name), replica: number)
     }
 
     private struct Separate {
@@ -93,7 +115,9 @@ extension ReplicaCommands {
             throw ClusterError(.invalidArgument, error.description)
         }
         let name = Name.suggestion(for: image.path.pathParts.last ?? "")
-        let id = Self.newID("run", name.isEmpty ? "image" : name)
+        // The container belongs to no app, and there may be one named "run".
+        let app = "run-" + String(UInt32.random(in: 0x1000_0000 ... .max), radix: 16)
+        let id = try Self.newID(app: app, service: name.isEmpty ? "image" : name)
         let service = Service(name: id.service, image: image.description)
         return Separate(slot: Slot(id: id, service: service), node: start.node.isEmpty ? cluster.own.id : start.node)
     }
@@ -125,7 +149,7 @@ extension ReplicaCommands {
         try Requester.current.checkAccess(to: App(name: replica.app, services: [service]))
         let volumes = service.volumes
         (service.volumes, service.ports, service.healthCheck, service.hasInit) = ([], [], nil, false)
-        let id = Self.newID(replica.app, replica.service)
+        let id = try Self.newID(app: replica.app, service: replica.service)
         return Separate(slot: Slot(id: id, service: service), node: node, volumes: volumes)
     }
 

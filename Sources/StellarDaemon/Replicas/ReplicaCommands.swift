@@ -20,6 +20,7 @@ struct ReplicaCommands: Sendable {
     var search: ReplicaSearch
     var runtime: ContainerRuntime
     var temporary: TemporaryContainers
+    var reservations: DataReservations
 
     /// Returns when the command has ended. It is ended with the call.
     func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {

@@ -124,7 +124,8 @@ extension DaemonParts {
                 cluster: operations,
                 search: search,
                 runtime: runtime.runtime,
-                temporary: temporary
+                temporary: temporary,
+                reservations: runtime.port.reservations
             ),
             connections: ReplicaConnections(
                 cluster: operations,

@@ -14,8 +14,8 @@ package struct UserMapping: Codable, Hashable, Sendable {
     static let hostIDs: Range<UInt32> = 0x4000_0000..<0x6000_0000
 
     package init(container id: String) {
-        // The same for the container of one command, whose names are cut.
-        let app = String(id.prefix { $0 != "." }.prefix(ContainerID.maximumTemporaryName).filter { $0 != "-" })
+        // Existing volumes are owned by these ids, so this formula must not change.
+        let app = String(id.prefix { $0 != "." }.prefix(28).filter { $0 != "-" })
         let number = UInt32(fingerprint(of: app).suffix(4), radix: 16) ?? 0
         hostID = Self.hostIDs.lowerBound + number * Self.size % UInt32(Self.hostIDs.count)
     }

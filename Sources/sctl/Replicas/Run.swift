@@ -14,7 +14,8 @@ struct Run: Verb {
               sctl run -p 8080:80 nginx             localhost:8080 leads to port 80 until Ctrl-C
 
             'shop.web' is a service if there is an app 'shop', otherwise an image. Without a command, the container runs the one \
-            of the service or image. The exit status is the command's.
+            of the service or image. That is refused while a replica is using the service's volumes or bind mounts. The exit status is \
+            the command's.
             """
     )
 
