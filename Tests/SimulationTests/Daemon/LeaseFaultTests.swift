@@ -60,6 +60,27 @@ struct LeaseFaultTests {
         #expect(found == (["1"], [[]]))
     }
 
+    /// The new revision's `lost_after` moves the replica long before the lease of its own revision ends. That wait is not a fault
+    /// of the new node. Found by seed 904068.
+    @Test(arguments: ClusterSimulation.seeds) func aLongLeaseOfTheOldRevisionCausesNoSecondMove(
+        seed: UInt64
+    ) async throws {
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", Self.once + #", "lost_after": "90s""#)
+            try cluster.deploy("2", #""lost_after": "5s", "update": {"min_healthy_time": "60s"}"#, seconds: 10)
+            cluster.command { try await $0.rollout("shop", .pause) { _ in } }
+            let lost = cluster.hosts.firstIndex { host in
+                host.running.contains { host.containers[$0]?.service.runsOnce == true }
+            }
+            cluster.powerOff(try #require(lost))
+            cluster.run(for: .seconds(150))
+            let moves = cluster.lives[cluster.up[0]]?.daemon?.apps.book.current.apps["shop"]?.moves.values.map(\.tried)
+            return (cluster.versions.count, moves)
+        }
+        // The paused rollout has an extra replica, so the lost node had two of four.
+        #expect(found == (4, [[], []]))
+    }
+
     @Test(arguments: ClusterSimulation.seeds) func aReplicaThatMayRunTwiceByNowGoesOn(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", Self.once)

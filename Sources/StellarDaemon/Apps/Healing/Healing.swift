@@ -134,8 +134,7 @@ struct Healing {
         guard var move = app.moves[id], let target = app.assignment[id], cannotStart(id, target), room > 0,
             service.reasonToStay == nil, !service.runsOnce || hasMajority
         else { return }
-        // The former node still has the lease, so no node can start it.
-        if service.runsOnce, input.responding.contains(move.from), !isGone(id, move.from) { return }
+        guard !waitsForLease(id, from: move.from, in: app) else { return }
         if move.reason != .lost, place(move.from).schedule != .draining {
             (app.assignment[id], app.moves[id]) = (move.from, nil)
             return
@@ -148,6 +147,14 @@ struct Healing {
         guard let node = app.nodes(for: [id], of: service, input)[id] else { return }
         (app.assignment[id], app.moves[id]) = (node, move)
         room -= 1
+    }
+
+    /// Whether the former node's lease explains why a replica does not start. Another target would have to wait just as long.
+    private func waitsForLease(_ id: ContainerID, from source: String, in app: DesiredApp) -> Bool {
+        // During a rollout the lease is that of the replica's own revision, and can outlast the newest revision's `lost_after`.
+        guard let service = app.placed.service(of: id), service.runsOnce else { return false }
+        if input.responding.contains(source), !isGone(id, source) { return true }
+        return place(source).absence.map { $0 < service.leaseTerm + Self.failureLimit } ?? false
     }
 
     /// Returns a replica that starts on its new node and does not come to work there, if its former node may have it.

@@ -70,6 +70,6 @@ extension AppBook {
 }
 
 extension Service {
-    /// For how long a node has a slot that may run on one node at most.
-    fileprivate var leaseTerm: Duration { max(lostAfter > .zero ? lostAfter : Self.defaultLostAfter, .seconds(10)) }
+    /// The duration of the lease on a replica with `"availability": "once"`.
+    var leaseTerm: Duration { max(lostAfter > .zero ? lostAfter : Self.defaultLostAfter, .seconds(10)) }
 }
