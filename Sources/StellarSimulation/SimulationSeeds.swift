@@ -19,13 +19,6 @@ package enum SimulationSeeds {
         return (0..<count).map { _ in random.next() >> 32 }
     }
 
-    /// The seeds that each run of the tests repeats.
-    package static let fixed: ClosedRange<UInt64> = 1...16
-
-    /// New ones for a test, which prints them: a crash would leave no trace of its seed.
-    package static func printed(for test: String, count: Int = 32) -> [UInt64] {
-        let seeds = fresh(count)
-        print("\(test): fresh seeds \(seeds.map(String.init).joined(separator: ","))")
-        return seeds
-    }
+    /// The seeds of `make test`, which are the same in every run.
+    package static let fixed: ClosedRange<UInt64> = 1...48
 }

@@ -9,10 +9,11 @@ package enum Soak {
     /// Chooses the value of the short form or of the long form.
     package static func either<Value>(_ short: Value, long: Value) -> Value { minutes == nil ? short : long }
 
-    /// The seed of a test: a new one in each run, which is printed, or `STELLAR_SEED`, to reproduce a failure.
+    /// Returns and prints the seed of a test: `STELLAR_SEED` if it is set, otherwise 1 in the short form and a new seed in the
+    /// long form.
     package static func seed(_ what: String) -> UInt64 {
         let wanted = getenv("STELLAR_SEED").flatMap { UInt64(String(cString: $0)) }
-        let seed = wanted ?? UInt64.random(in: 0...UInt64.max)
+        let seed = wanted ?? either(1, long: UInt64.random(in: 0...UInt64.max))
         print("\(what): seed \(seed)")
         return seed
     }

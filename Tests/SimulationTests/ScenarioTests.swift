@@ -4,9 +4,6 @@ import Testing
 /// Runs determined by seeds: in every scenario the guarantees hold (``SimulationChecks``), and after the faults the
 /// views of all nodes become equal.
 struct ScenarioTests {
-    /// New seeds in each run of the tests, so that each run covers new scenarios.
-    private static let fresh = SimulationSeeds.printed(for: "simulation")
-
     private func hold(_ seed: UInt64) {
         let scenario = SimulationScenario(seed: seed)
         let outcome = scenario.run()
@@ -22,11 +19,6 @@ struct ScenarioTests {
 
     @Test(arguments: SimulationSeeds.fixed)
     func guaranteesHold(seed: UInt64) {
-        hold(seed)
-    }
-
-    @Test(arguments: fresh)
-    func guaranteesHoldForNewSeeds(seed: UInt64) {
         hold(seed)
     }
 

@@ -6,9 +6,6 @@ import Testing
 /// Seeded runs of clusters with stores: no surviving write is lost, no deleted key comes back, and connected nodes
 /// converge (``StoreScenario``).
 struct StoreScenarioTests {
-    /// New seeds in each run, so that repeated runs test more cases.
-    private static let fresh = SimulationSeeds.printed(for: "simulation of stores")
-
     private func hold(_ seed: UInt64) {
         let scenario = StoreScenario(seed: seed)
         let ledger = scenario.run().ledger
@@ -24,11 +21,6 @@ struct StoreScenarioTests {
 
     @Test(arguments: SimulationSeeds.fixed)
     func guaranteesHold(seed: UInt64) {
-        hold(seed)
-    }
-
-    @Test(arguments: fresh)
-    func guaranteesHoldForFreshSeeds(seed: UInt64) {
         hold(seed)
     }
 

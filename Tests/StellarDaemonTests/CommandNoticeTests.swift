@@ -127,8 +127,7 @@ import Testing
         try await FakeNodes.with { nodes in
             let one = try nodes["n1"]
             _ = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
-                try await nodes.restart("n1")
-                nodes.state.withLock { $0.tamper = nil }
+                try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
             }
             try await eventually("it runs") { nodes.running.values.joined().count == 3 ? true : nil }
             try await eventually("nothing is under way") {
@@ -167,8 +166,7 @@ import Testing
                 try await one.apps.scale("demo", to: 3) { _ in }
             }
             _ = try await whilePulling(nodes, command) {
-                try await nodes.restart("n1")
-                nodes.state.withLock { $0.tamper = nil }
+                try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
             }
             try await eventually("it runs") { nodes.running.values.joined().count == 3 ? true : nil }
             let after = try nodes["n1"].apps.book.current.desired("demo")

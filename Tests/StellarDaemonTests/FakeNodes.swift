@@ -105,8 +105,11 @@ final class FakeNodes: Sendable {
     }
 
     /// Ends a node's daemon, and starts another one on its disk and host.
-    func restart(_ name: String) async throws {
+    ///
+    /// - Parameter whileDown: Runs between the two. The new daemon may make calls before this function returns.
+    func restart(_ name: String, whileDown: () -> Void = {}) async throws {
         await end(name)
+        whileDown()
         let member = try self[name]
         try await start(name, member.host, member.database)
     }

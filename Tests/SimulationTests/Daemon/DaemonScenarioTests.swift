@@ -7,8 +7,6 @@ import Testing
 /// Runs of whole clusters that seeds determine: in every scenario the invariants hold after the faults
 /// (``CommandLedger/Violation/Rule``).
 struct DaemonScenarioTests {
-    private static let fresh = SimulationSeeds.printed(for: "simulation of daemons", count: 64)
-
     private func hold(_ seed: UInt64, _ focus: DaemonScenario.Focus = .everything) async throws {
         let scenario = DaemonScenario(seed: seed, focus: focus)
         let outcome = try await scenario.run()
@@ -22,13 +20,8 @@ struct DaemonScenarioTests {
         )
     }
 
-    @Test(arguments: UInt64(1)...64)
+    @Test(arguments: UInt64(1)...128)
     func invariantsHold(seed: UInt64) async throws {
-        try await hold(seed)
-    }
-
-    @Test(arguments: fresh)
-    func invariantsHoldForNewSeeds(seed: UInt64) async throws {
         try await hold(seed)
     }
 

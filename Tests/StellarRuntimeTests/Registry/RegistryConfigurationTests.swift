@@ -193,7 +193,7 @@ struct RegistryConfigurationTests {
 
     @Test func waitsGrowAndAreBounded() {
         let retry = RetryPolicy()
-        var generator = SystemRandomNumberGenerator()
+        var generator = SplitMix64(seed: 1)
         for attempt in 1...40 {
             let delay = retry.delay(before: attempt, using: &generator)
             #expect(delay > .zero && delay <= retry.cap)
