@@ -5,6 +5,9 @@
 # Needs root (network namespaces, containerd). STELLAR_REQUIRE lists the capabilities that must be there: a suite fails
 # without one of them instead of being skipped. Unless it is set, the list has all of them.
 #
+# The proxy tests and the README's examples also run with the newest Caddy, containerd and CNI plugins. If those cannot be
+# downloaded, that run is skipped, or fails with STELLAR_REQUIRE_NEWEST=1.
+#
 # All stages run, also after a failure. The end lists all failures again; the last line counts them.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
@@ -18,8 +21,11 @@ scripts/swift-version.sh
 export STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 
 logs=$(mktemp -d)
-trap 'rm -rf "$logs"' EXIT
+# Outside the checkout, which the proxy's unprivileged user may be unable to read.
+newest=$(realpath "$(mktemp -d)")
+trap 'rm -rf "$logs" "$newest"' EXIT
 stages=0
+skipped=0
 failed=()
 # Limit of all stages together, in seconds. A CI job has an hour and a half: this limit ends a run that hangs before the CI
 # does, with a report of all results so far.
@@ -95,6 +101,7 @@ summary() {
         printf 'failed: %s\n' "${failed[@]}"
         [ "$count" -ge ${#failed[@]} ] || count=${#failed[@]}
     fi
+    [ "$skipped" = 0 ] || printf '\n%s skipped: the newest Caddy, containerd and CNI plugins are not available\n' "$skipped"
     printf '\nall stages took %s minutes\n%s passed, %s failed\n' $(((SECONDS + 59) / 60)) "$(passed_tests)" "$count"
     [ ${#failed[@]} = 0 ]
 }
@@ -106,7 +113,12 @@ stage 45 "build" swift build "${lean_build[@]}" --build-tests || { summary; exit
 stage 5 "no full Foundation" \
     scripts/check-foundation.sh .build/debug/stellar .build/debug/sctl .build/debug/stellar-log .build/debug/stellar-cni-ipam || true
 stage 15 "the demo" scripts/test-demo.sh .build/debug || true
-# The integration tests mostly wait, so four runs of them and the other stages run at the same time. The others get what CPU
+has_newest=true
+if ! stage 10 "download of the newest Caddy, containerd and CNI plugins" scripts/newest-programs.sh "$newest"; then
+    has_newest=false
+    [ "${STELLAR_REQUIRE_NEWEST-}" = 1 ] || unset 'failed[-1]'
+fi
+# The integration tests mostly wait, so five runs of them and the other stages run at the same time. The others get what CPU
 # time is left, as hosts and containers must not be late. The hosts look for leftovers of the whole network namespace, so each
 # run gets one.
 in_own_network=(unshare --net bash -c 'ip link set lo up && exec "$@"' -)
@@ -118,10 +130,23 @@ beside=(nice -n 19)
 # package, and one that reads it half written finds no tests.
 export NO_COLOR=1
 tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel)
-# Four parts that take equally long.
+# Parts that take about equally long. The two runs of the proxy tests are one part: they take turns.
+proxy='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder)Tests'
+with_newest="$proxy|^IntegrationTests\.(NewestPrograms|Readme)Tests"
 apps='^IntegrationTests\.((App[A-Za-z]*|Address|Store|Stranger)FaultTests)'
-clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|(Secured)?Cluster[A-Za-z]*Tests|ProxyTests|CrashTests)'
-services='^IntegrationTests\.(ProxyProtocol|HealingOnNodes|CertificateOrder|ExampleApp|ContainerSecurity|AccessAttack|Tutorial|Port|Rollout)Tests'
+clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests)'
+services='^IntegrationTests\.(HealingOnNodes|ExampleApp|ContainerSecurity|AccessAttack|Tutorial|Port|Rollout|Volume)Tests'
+in_turn=(flock --close "$newest")
+begin 60 "integration tests: proxy" "${in_turn[@]}" "${in_own_network[@]}" "${tests[@]}" --filter "$proxy" "$@" || true
+proxy_tests=("$id" "$log" "$limit" "$what")
+if $has_newest; then
+    begin 60 "integration tests: proxy and README, with the newest programs" \
+        "${in_turn[@]}" env STELLAR_NEWEST="$newest" PATH="$newest/usr/bin:$PATH" \
+        "${in_own_network[@]}" "${tests[@]}" --filter "$with_newest" "$@" || true
+    newest_tests=("$id" "$log" "$limit" "$what")
+else
+    skipped=$("${tests[@]}" --list-tests | grep -cE "$with_newest") || true
+fi
 begin 60 "integration tests: services" "${in_own_network[@]}" "${tests[@]}" --filter "$services" "$@" || true
 service_tests=("$id" "$log" "$limit" "$what")
 begin 60 "integration tests: faults of apps" "${in_own_network[@]}" "${tests[@]}" --filter "$apps" "$@" || true
@@ -129,7 +154,8 @@ app_tests=("$id" "$log" "$limit" "$what")
 begin 60 "integration tests: clusters" "${in_own_network[@]}" "${tests[@]}" --filter "$clusters" "$@" || true
 cluster_tests=("$id" "$log" "$limit" "$what")
 begin 60 "integration tests: all others" \
-    "${in_own_network[@]}" "${tests[@]}" --filter '^IntegrationTests\.' --skip "$apps" --skip "$clusters" --skip "$services" "$@" || true
+    "${in_own_network[@]}" "${tests[@]}" --filter '^IntegrationTests\.' \
+    --skip "$proxy" --skip "$apps" --skip "$clusters" --skip "$services" "$@" || true
 other_tests=("$id" "$log" "$limit" "$what")
 # A set then has the same order in each run, so that a seed gives the same run (Docs/Testing.md).
 begin 60 "simulations" "${beside[@]}" env SWIFT_DETERMINISTIC_HASHING=1 "${tests[@]}" --filter '^SimulationTests\.' "$@" || true
@@ -138,6 +164,8 @@ stage 20 "the embedding example" "${beside[@]}" scripts/test-embedding.sh || tru
 stage 30 "types, as the release build checks them" "${beside[@]}" scripts/check-release.sh || true
 stage 20 "documentation" "${beside[@]}" scripts/docs.sh || true
 finish "${simulations[@]}" || true
+finish "${proxy_tests[@]}" || true
+if $has_newest; then finish "${newest_tests[@]}" || true; fi
 finish "${service_tests[@]}" || true
 finish "${app_tests[@]}" || true
 finish "${cluster_tests[@]}" || true

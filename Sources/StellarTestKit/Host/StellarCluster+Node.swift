@@ -110,7 +110,7 @@ extension StellarCluster {
             if containerd != nil { arguments += ["--namespace", containerdNamespace] }
             if let hosts { arguments += ["--registry-hosts-dir", hosts] }
             if flags.contains("wireguard") { arguments += ["--bridge", tunnelBridge] }
-            return arguments
+            return arguments + NewestPrograms.daemonFlags
         }
 
         /// The bridge of a host with encrypted tunnels. The hosts share `/run`, where wireguard-go has a socket for the name of

@@ -129,7 +129,7 @@ package final class StellarHost {
             "--subnet", subnet, "--containerd-addr", containerd.address, "--namespace", containerd.namespace,
             "--registry-hosts-dir", "\(directory)/certs.d", "--proxy-http-port", "\(proxyPorts[0])",
             "--proxy-https-port", "\(proxyPorts[1])",
-        ]
+        ] + NewestPrograms.daemonFlags
     }
 
     /// Starts the daemon without waiting for it.
