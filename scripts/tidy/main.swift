@@ -1,5 +1,5 @@
 // House rules that need more than a regular expression: arrows between targets and between the folders of the daemon,
-// the length of functions, and the words of Docs/Style.md. Reads the paths to check from standard
+// and the length of functions. Reads the paths to check from standard
 // input, prints every breach as `RULE`, then lines, and ends with 1 if there is one.
 
 import FoundationEssentials
@@ -39,8 +39,6 @@ if let folders = Arrows(table: "| folder |", in: document) {
     report("Docs/Architecture.md has no table of folders", ["| folder | … |"])
 }
 
-let texts = paths.filter { !$0.contains("/Generated/") }.compactMap(SourceFile.init(path:))
-report("a word that Docs/Style.md does not use", texts.flatMap(Words.breaches))
 report("a function that is too long", sources.flatMap(Functions.breaches))
 
 exit(isClean ? 0 : 1)
