@@ -24,6 +24,8 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     "${ctr[@]}" content active 2> /dev/null | awk 'NR > 1 {print $1}' | each ingest
     pgrep -af -- "containerd-shim.* -namespace $namespace .*-address $socket" | awk '{print $1}' | each shim
     pgrep -af -- " $state/proxy/" | awk '{print $2}' | each proxy
+    # Caddy has the directory open instead of naming it in its arguments.
+    find /proc/[0-9]*/fd/4 -maxdepth 0 -lname "$state/proxy" -printf 'caddy\n' 2> /dev/null | each proxy
 
     find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|lock|leases|closed-interfaces)$' | each file
     find "$data/containers" "$data/tmp" -mindepth 1 2> /dev/null | each file

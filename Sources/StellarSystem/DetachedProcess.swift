@@ -15,21 +15,23 @@ package struct DetachedProcess: Sendable, Hashable {
         package var description: String
     }
 
-    /// Starts a program in a session of its own, without input.
+    /// Starts a program in a new session.
     ///
     /// - Parameters:
-    ///   - environment: all of it.
+    ///   - environment: its complete environment.
+    ///   - input: the file to use as standard input.
     ///   - log: a file that its output is appended to.
     package static func start(
         _ program: String,
         _ arguments: [String],
         environment: [String: String],
+        input: String = "/dev/null",
         log: String
     ) throws(Failure) -> DetachedProcess {
         var actions = posix_spawn_file_actions_t()
         posix_spawn_file_actions_init(&actions)
         defer { posix_spawn_file_actions_destroy(&actions) }
-        posix_spawn_file_actions_addopen(&actions, 0, "/dev/null", O_RDONLY, 0)
+        posix_spawn_file_actions_addopen(&actions, 0, input, O_RDONLY, 0)
         posix_spawn_file_actions_addopen(&actions, 1, log, O_WRONLY | O_CREAT | O_APPEND, 0o600)
         posix_spawn_file_actions_adddup2(&actions, 1, 2)
         // The daemon's sockets would keep their ports taken after its end.

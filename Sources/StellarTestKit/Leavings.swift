@@ -7,12 +7,19 @@ import StellarSystem
 enum Leavings {
     /// The servers of a cluster that use the folder. An editor or `tail` is not one.
     static func servers(below directory: String) -> [Int32] {
-        let servers = ["stellar", "containerd", "docker-registry", "caddy"]
-        return processes { arguments in
-            let program = arguments.first?.split(separator: "/").last.map(String.init) ?? ""
-            return (servers.contains(program) || program.hasPrefix("containerd-shim"))
-                && arguments.contains { $0.contains("\(directory)/") }
+        let servers = ["stellar", "containerd", "docker-registry"]
+        // Caddy has no paths in its arguments, only open directories.
+        let proxies = processes { $0.first?.hasSuffix("/caddy") == true }.filter { pid in
+            (try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\(pid)/fd/4"))?.hasPrefix(
+                "\(directory)/"
+            ) == true
         }
+        return proxies
+            + processes { arguments in
+                let program = arguments.first?.split(separator: "/").last.map(String.init) ?? ""
+                return (servers.contains(program) || program.hasPrefix("containerd-shim"))
+                    && arguments.contains { $0.contains("\(directory)/") }
+            }
     }
 
     static func processes(where matches: ([String]) -> Bool) -> [Int32] {

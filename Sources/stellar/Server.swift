@@ -46,6 +46,13 @@ struct Server: AsyncParsableCommand {
     @Option(help: "Port that other nodes reach gossip on (default: the bind port).") var advertisePort: Int?
     @Option(name: .customLong("proxy-http-port"), help: "The proxy's port.") var proxyHTTPPort: Int?
     @Option(name: .customLong("proxy-https-port"), help: "The proxy's TLS port.") var proxyHTTPSPort: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Address range of a CDN or load balancer in front of the proxy, whose X-Forwarded headers are trusted. Repeatable.",
+            valueName: "cidr"
+        )
+    )
+    var proxyTrustedRange: [String] = []
     @Option(name: .customLong("proxy-tls-email"), help: "The address that certificates are ordered with.")
     var proxyTLSEmail: String?
     @Option(
@@ -135,6 +142,7 @@ struct Server: AsyncParsableCommand {
         (flags.proxyACMEDirectory, flags.proxyACMERoots, flags.proxyACMEAccount) = (
             proxyACMEDirectory, proxyACMERoots, proxyACMEAccount
         )
+        flags.proxyTrustedRanges = proxyTrustedRange
         (flags.proxyHealthcheckInterval, flags.upstreamDNSAddress) = (proxyHealthcheckInterval, upstreamDNSAddr)
         (flags.peers, flags.labels, flags.cniBinPaths) = (peer, label, cniBinPath)
         (flags.allowedRuntimes, flags.allowedMounts, flags.domain) = (allowedRuntime, allowedMount, domain)

@@ -188,7 +188,7 @@ struct CertificateOrderTests {
         var texts = [
             node.logged(), String(decoding: try await node.datastore { try await $0.backup() }, as: UTF8.self),
         ]
-        texts.append((try? String(contentsOfFile: "\(node.dataDirectory)/proxy/caddy.log", encoding: .utf8)) ?? "")
+        texts.append((try? String(contentsOfFile: "\(node.dataDirectory)/proxy/logs/caddy.log", encoding: .utf8)) ?? "")
         for verb in ["config", "certs", "status"] { texts.append(try await node.sctl("-o", "json", "proxy", verb)) }
         #expect(!texts.contains { $0.contains(part) }, "\(path)")
     }

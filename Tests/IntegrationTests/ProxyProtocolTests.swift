@@ -42,15 +42,16 @@ struct ProxyProtocolTests {
             try await serves("https://web.test/", on: node)
             try await serves("http://h2c.test/", "HTTP/2.0 false", on: node)
             try await serves("http://https.test/", "HTTP/1.1 true", on: node)
+            #expect(try await node.request("http://https.test/forwarded") == "https.test http 127.0.0.1")
 
             let size = Soak.either(100_000_000, long: 5_000_000_000)
             let streams = try await node.inside(program, "streams", "web.test", "\(size)")
             #expect(streams.output == "echo\ndata: first\n\(size)\n", "\(streams)")
             let attacks = try await node.inside(program, "attack", "web.test")
             let statuses = attacks.output.split(separator: "\n").compactMap { Int($0) }
-            #expect(attacks.status == 0 && statuses == [400, 503, 404, 404, 400, 200, 400, 200], "\(attacks)")
+            #expect(attacks.status == 0 && statuses == [400, 404, 404, 404, 400, 200, 400, 200], "\(attacks)")
             #expect(try await !node.sctl("logs", "web").contains("smuggled"))
-            let log = try String(contentsOfFile: "\(node.dataDirectory)/proxy/caddy.log", encoding: .utf8)
+            let log = try String(contentsOfFile: "\(node.dataDirectory)/proxy/logs/caddy.log", encoding: .utf8)
             #expect(!log.contains("tls.obtain"), "nothing is ordered for a name that is a path")
 
             // A thousand further hosts need no other configuration.
@@ -82,11 +83,16 @@ struct ProxyProtocolTests {
             try await serves("http://web.test/", on: node)
             let page = try await node.request("http://web.test/echo", "-i", "--compressed")
             for part in ["X-Part: page", "Content-Encoding: ", "echoecho"] { #expect(page.contains(part), "\(page)") }
-            for (bytes, isTaken) in [(900, true), (1100, false)] {
-                let body = String(repeating: "x", count: bytes)
-                #expect((try await node.request("http://web.test/upload", "-d", body) == "\(bytes)") == isTaken)
+            for chunked in [[], ["-H", "Transfer-Encoding: chunked"]] {
+                for (bytes, expected) in [(900, "900 200"), (1100, " 413")] {
+                    let options = [
+                        "-s", "-H", "Host: web.test", "-w", " %{http_code}", "-d", String(repeating: "x", count: bytes),
+                    ]
+                    let answer = try await node.inside(["curl", "http://127.0.0.1/upload"] + options + chunked).output
+                    #expect(answer.hasSuffix(expected), "\(bytes) bytes \(chunked): \(answer)")
+                }
             }
-            #expect(try await node.request("http://web.test/silent", "-d", "", "-w", "%{http_code}") == "504")
+            #expect(try await node.request("http://web.test/silent", "-d", "", "-w", "%{http_code}").hasSuffix("504"))
         }
     }
 
@@ -152,13 +158,16 @@ struct ProxyProtocolTests {
             try await cluster.haveRoutes()
             try await create("web", image, [Self.endpoint("web.test")], replicas: 3, on: first)
             for node in cluster.nodes { try await serves("https://web.test/", on: node) }
-            func tasks() async throws -> [String] {
-                let proxies = try cluster.nodes.map {
+            func proxies() throws -> [String] {
+                try cluster.nodes.map {
                     try String(contentsOfFile: "\($0.stateDirectory)/proxy/caddy.pid", encoding: .utf8)
                 }
-                return proxies + [try await first.ctr("tasks", "ls"), try await late.ctr("tasks", "ls")]
+            }
+            func tasks() async throws -> [String] {
+                [try await first.ctr("tasks", "ls"), try await late.ctr("tasks", "ls")]
             }
             let before = try await tasks()
+            var caddies = try proxies()
             let upgrade = try await WebApp.load("web.test", socketsTo: "web.test", from: first) {
                 for node in cluster.nodes {
                     // Fails in the first step, at the nodes that still have the flag or the version.
@@ -171,10 +180,17 @@ struct ProxyProtocolTests {
                     try await cluster.seeEachOther()
                 }
             }
-            // Another version gives Caddy another configuration. That closes websockets, and can reset the connection that each
-            // of the four clients is about to use.
-            let isCalm = earlier == nil ? upgrade.failed + upgrade.closed == 0 : upgrade.failed <= 4
-            #expect(isCalm && !upgrade.description.contains("status"), "\(upgrade)")
+            if earlier == nil {
+                #expect(upgrade.failed + upgrade.closed == 0, "\(upgrade)")
+            } else {
+                // The earlier version ran Caddy as root, so each node restarts it once and refuses connections meanwhile.
+                #expect(!upgrade.description.contains("status"), "\(upgrade)")
+                try await eventually("each Caddy was replaced") {
+                    try Set(proxies()).isDisjoint(with: caddies) ? true : nil
+                }
+                for node in cluster.nodes { try await serves("https://web.test/", on: node) }
+                caddies = try proxies()
+            }
             try await eventually("each proxy has the new nameserver alone") {
                 let found = try await ChildProcess.run(
                     "pgrep",
@@ -198,6 +214,7 @@ struct ProxyProtocolTests {
             }
             #expect(securing.failed == 0 && securing.closed == 0, "\(securing)")
             #expect(try await tasks() == before)
+            #expect(try proxies() == caddies)
             for node in cluster.nodes { try await node.sctl("proxy", "reload") }
             try await eventually("the proxies have one authority") {
                 let files = cluster.nodes.map { "\($0.dataDirectory)/proxy/storage/pki/authorities/local/root.crt" }
@@ -283,7 +300,7 @@ struct ProxyProtocolTests {
             try await says("apt install caddy")
             try await ChildProcess.check("chmod", ["+x", node.file("caddy", "#!/bin/sh\necho v2.5.0\n")])
             try await node.sctl("apps", "scale", "web", "2")
-            try await says("2.5 is too old")
+            try await says("2.5.0 is too old")
         }
     }
 }

@@ -87,7 +87,7 @@ struct ProxyTests {
                 "\(refused)"
             )
             let other = try await node.run("apps", "create", "-f", try app(#""}", ":81 {", "respond x""#))
-            #expect(other.errors.contains("not for requests alone"), "\(other)")
+            #expect(other.errors.contains("only directives that handle requests"), "\(other)")
             try await node.sctl("apps", "create", "-f", try app(#""respond /teapot 418", "rewrite /other/* /""#))
             for path in ["", "other/x"] { try await node.serves("http://free.test/\(path)", ["free.page.0"]) }
             #expect(try await node.visit("http://free.test/teapot").status == 418)
@@ -183,13 +183,34 @@ struct ProxyTests {
             )
             try await node.start()
             let app = try node.file("web.json", Self.app("web", image, host: "plain.test"))
-            try await node.sctl("apps", "create", "-f", app)
+            let deploy = try await node.run("apps", "create", "-f", app)
+            #expect(deploy.errors.contains("port 80 is taken by busybox"), "\(deploy)")
             try await eventually("the status names the other server") {
                 try await node.sctl("proxy", "status").contains("port 80 is taken by busybox") ? true : nil
             }
             let health = try await node.run("cluster", "health")
             #expect(health.status != 0 && health.errors.contains("port 80 is taken by busybox"), "\(health)")
+
+            // Caddy itself fails at every start if it cannot open the UDP port for HTTP/3.
+            let hold =
+                "import socket, time; s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 443)); time.sleep(600)"
+            let udp = try BackgroundProcess(
+                node.wrapper[0],
+                Array(node.wrapper.dropFirst()) + ["/usr/bin/python3", "-c", hold],
+                log: "\(node.directory)/udp.log"
+            )
+            try await eventually("the port is held") {
+                try await node.inside("ss", "-Hlun", "sport", "443").output.isEmpty ? nil : true
+            }
             other.kill()
+            try await eventually("the status has Caddy's error") {
+                try await node.sctl("proxy", "status").contains("address already in use") ? true : nil
+            }
+            for command in [try await node.run("cluster", "health"), try await node.run("apps", "create", "-f", app)] {
+                #expect(command.errors.contains("address already in use"), "\(command)")
+            }
+            #expect(!node.logs("the proxy runs"))
+            udp.kill()
             try await node.serves("http://plain.test/", ["web.page.0"])
 
             // The last two: it hangs, and it has lost its socket.
@@ -197,13 +218,17 @@ struct ProxyTests {
                 ("caddy", "kill -9"), ("stellar", "kill -9"), ("caddy", "kill -STOP"), ("caddy", "rm"),
             ] {
                 let process = try #require(try await node.proxyProcess(program))
-                let argument = fault == "rm" ? "\(node.stateDirectory)/proxy/admin.sock" : "\(process)"
+                let argument = fault == "rm" ? "\(node.stateDirectory)/proxy/admin/admin.sock" : "\(process)"
                 _ = try await ChildProcess.check("sh", ["-c", "\(fault) \(argument)"])
                 try await eventually("another \(program) runs") {
                     let new = try await node.proxyProcess(program)
                     return new != nil && new != process ? true : nil
                 }
                 try await node.serves("http://plain.test/", ["web.page.0"])
+                // Resets the back-off.
+                try await eventually("the proxy is ready") {
+                    try await node.run("proxy", "reload").status == 0 ? true : nil
+                }
             }
         }
     }
@@ -217,10 +242,11 @@ struct ProxyTests {
         isSecure: Bool = false,
         version: Int = 1
     ) -> String {
-        let slow = #"printf '%s\\n' '#!/bin/sh' 'sleep 2' 'echo Content-Type: text/plain' echo 'echo slow' > slow"#
+        let slow =
+            #"printf '%s\\n' '#!/bin/sh' 'head -c ${CONTENT_LENGTH:-0} >/dev/null' 'sleep 2' 'echo Content-Type: text/plain' echo 'echo slow' > slow"#
         let commands = [
             "mkdir -p /tmp/www/cgi-bin", "echo $HOSTNAME > /tmp/www/index.html", "cd /tmp/www/cgi-bin", slow,
-            "chmod +x slow", "exec httpd -f -p 8080 -h /tmp/www",
+            "sed /sleep/d slow > post", "chmod +x slow post", "exec httpd -f -p 8080 -h /tmp/www",
         ]
         return """
             {"name": "\(name)", "services": [{
@@ -234,7 +260,7 @@ struct ProxyTests {
     }
 }
 
-/// Requests one page again and again, in two loops.
+/// Sends requests in two loops: one with GET and one with POST.
 private struct Visitor {
     let node: StellarCluster.Node
     /// They end with this value.
@@ -245,10 +271,10 @@ private struct Visitor {
         self.node = node
         let file = "\(node.directory)/visits"
         let options = "-s -o /dev/null -m 20 -w '%{http_code} %{errormsg}\\n' --connect-to ::127.0.0.1"
-        let script = "while [ ! -e \(file).end ]; do curl \(options) \(url) >> \(file); sleep 0.02; done"
-        let command = node.wrapper + ["sh", "-c", script]
-        loops = try (0..<2).map { _ in
-            try BackgroundProcess(command[0], Array(command.dropFirst()), log: "\(file).log")
+        loops = try [url, "-d body \(url)cgi-bin/post"].map { request in
+            let script = "while [ ! -e \(file).end ]; do curl \(options) \(request) >> \(file); sleep 0.02; done"
+            let command = node.wrapper + ["sh", "-c", script]
+            return try BackgroundProcess(command[0], Array(command.dropFirst()), log: "\(file).log")
         }
     }
 

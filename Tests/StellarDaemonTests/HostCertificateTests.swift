@@ -28,7 +28,7 @@ struct HostCertificateTests {
     @Test func newErrorsAreFoundOnce() async throws {
         try await TemporaryDirectory.with { folder in
             let path = "\(folder)/caddy.log"
-            var log = CaddyLog(path: path)
+            var log = CaddyLog(directory: folder)
             var lines = [failure("old.org", at: 1, "before the daemon")]
             try TemporaryDirectory.write(lines.joined(separator: "\n").utf8, to: path)
             #expect(log.news().isEmpty)
@@ -61,7 +61,8 @@ struct HostCertificateTests {
                 failure("old.org", at: 6, "of no app"), failure("new.org", at: 7, "first"),
                 failure("new.org", at: 8, "second"),
             ]
-            try TemporaryDirectory.write(log.joined(separator: "\n").utf8, to: "\(folder)/caddy.log")
+            try Disk.makeDirectory("\(folder)/logs")
+            try TemporaryDirectory.write(log.joined(separator: "\n").utf8, to: "\(folder)/logs/caddy.log")
             #expect(HostCertificate.problem(routes, in: folder) == "new.org has no certificate: second")
             let list = HostCertificate.list(routes, in: folder)
             #expect(list.map(\.host) == ["new.org", "shop.org", "x.open.org"])

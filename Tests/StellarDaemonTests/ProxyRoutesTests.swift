@@ -62,8 +62,10 @@ import Testing
             app([("*.x.test", limited)] + paths.map { ("b.test", $0) } + [("a.x.test", .init()), ("c.test", .init())])
         ])
         // A host that the wildcard would take otherwise is in the configuration, too.
-        #expect(routes.listed.map(\.place.description) == ["a.x.test", "b.test/api/v2", "b.test/api", "*.x.test"])
-        #expect(routes.files.count == 8)
+        #expect(
+            routes.listed.map(\.place.description) == ["a.x.test", "b.test/api/v2", "b.test/api", "b.test", "*.x.test"]
+        )
+        #expect(routes.files.count == 9)
     }
 
     /// Without a route of the configuration nobody reaches it, so there is no way past the password.
@@ -72,76 +74,6 @@ import Testing
         let routes = ProxyRoutes([app([("x.test", hidden)])])
         let place = ProxyRoutes.Place(host: "x.test")
         #expect(Array(routes.files.keys) == ["=\(place.key)"])
-    }
-
-    /// One missing file would make Caddy refuse the configuration of all apps.
-    @Test func aMissingCertificateIsLeftOutAndNamed() async throws {
-        try await TemporaryDirectory.with { folder in
-            let files = ["\(folder)/a.pem", "\(folder)/a.key"]
-            let own = http { ($0.tls, $0.certificate) = (true, .files(certificate: files[0], key: files[1])) }
-            let routes = ProxyRoutes([
-                app([("x.org", own), ("y.org", http { ($0.tls, $0.certificate) = (true, .ownAuthority) })])
-            ])
-            #expect(routes.listed.isEmpty && routes.secure == ["x.org", "y.org"])
-            #expect(CaddyConfiguration.Apps(routes).internalHosts == ["x.org", "y.org"])
-            #expect(CaddyConfiguration.Apps.problem(routes)?.contains(files[0]) == true)
-            for file in files { try TemporaryDirectory.write([], to: file) }
-            let apps = CaddyConfiguration.Apps(routes)
-            #expect(apps.internalHosts == ["y.org"] && apps.certificates.map(\.key) == [files[1]])
-            #expect(CaddyConfiguration.Apps.problem(routes) == nil)
-        }
-    }
-
-    @Test func versionsOfCaddyAreRead() {
-        #expect(CaddyProgram.numbers("2.6.2\n") ?? (0, 0) == (2, 6))
-        #expect(CaddyProgram.numbers("v2.10.0 h1:abc=\n") ?? (0, 0) == (2, 10))
-        #expect(CaddyProgram.numbers("(devel)") == nil)
-    }
-
-    /// Caddy itself checks the configuration with every setting.
-    @Test(.requires(.caddy)) func caddyAcceptsEverySetting() async throws {
-        try await TemporaryDirectory.with { folder in
-            var configuration = CaddyConfiguration(
-                httpPort: 80,
-                httpsPort: 443,
-                ports: .init(names: 5, pages: 6),
-                stateDirectory: folder,
-                dataDirectory: folder
-            )
-            let plain = configuration.text
-            let all = http { http in
-                (http.path, http.stripsPath, http.compresses) = ("/api", true, true)
-                (http.upstream, http.skipsVerification) = (.https, true)
-                (http.timeouts, http.proxyTryDuration, http.proxyFailTimeout) = (.seconds(1), .seconds(2), .seconds(3))
-                (http.limits, http.proxyUpstreamHeaders, http.headers) = (
-                    "10MB", ["X-From": "proxy \"1\""], ["X-A": "b"]
-                )
-                http.users = ["me": "$2a$14$2gTsdgQ0x0ZEPLjTjAgYZ.HmzBhVDIX9F3HPwnBtYyhuKrLGTpkOy"]
-            }
-            configuration.apps.routes = [.init(place: .init(host: "shop.test", path: "/api"), options: all)]
-            configuration.apps.internalHosts = ["own.org"]
-            let roots = try await TestAuthority(directory: folder).certificate
-            try TemporaryDirectory.write("id:\nc2VjcmV0\n".utf8, to: "\(folder)/account")
-            configuration.authority = ACMEAuthority(
-                directory: "https://127.0.0.1:1/dir",
-                roots: roots,
-                email: "me@example.org",
-                account: "\(folder)/account"
-            )
-            configuration.apps.routes += Endpoint.HTTP.Policy.allCases.map { policy in
-                let http = http { ($0.policy, $0.upstream) = (policy, .h2c) }
-                return .init(place: .init(host: "*.\(policy.rawValue).test"), options: http)
-            }
-            let text = configuration.text
-            #expect(!plain.contains("shop.test") && text.contains(#""host":["shop.test"]"#))
-            #expect(text.contains(#""max_size":10000000"#) && text.contains(#""X-From":["proxy \"1\""]"#))
-            #expect(text.contains(#""mac_key":"c2VjcmV0""#) && configuration.authority.problem == nil)
-            configuration.authority = configuration.authority.withoutKey
-            #expect(configuration.text.contains(#""key_id":"id""#) && !configuration.text.contains("c2VjcmV0"))
-            try TemporaryDirectory.write(text.utf8, to: "\(folder)/caddy.json")
-            let checked = try await ChildProcess.run("caddy", ["validate", "--config", "\(folder)/caddy.json"])
-            #expect(checked.status == 0, "\(checked)")
-        }
     }
 
     @Test func duringARolloutEachReplicaIsDialledAtItsOwnPort() {

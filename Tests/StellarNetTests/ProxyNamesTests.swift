@@ -41,7 +41,9 @@ import Testing
     @Test func aHostLeadsToItsReplicas() throws {
         let all = Self.table["web.test"] ?? []
         #expect(try Set(targets("WEB.test.http.route")) == Set(all))
-        #expect(try Set((0..<4).map { try targets("web.test.https.route", id: $0)[0] }) == Set(all))
+        // Round robin needs the same order in every response.
+        for id in UInt16(0)..<4 { #expect(try targets("web.test.https.route", id: id) == all) }
+        #expect(try targets(ProxyNames.name(ofTarget: "172-16-4-2.address", port: "8080")) == [all[1]])
         #expect(try targets("a.dev.test.https.route") == Self.table["*.dev.test"])
         #expect(try targets("idle.test.http.route") == [Self.unavailable])
         for name in ["dev.test.http.route", "a.b.dev.test.http.route", "route.http.route", "x.https.route"] {

@@ -107,6 +107,7 @@ private func fuzzForwarding(
         require(ProxyTarget(target.description) == target, "a target survives its text")
     }
     _ = ProxyTarget(dialed: host)
+    fuzzCaddyOutput(input)
 }
 
 @Sendable func fuzzNetlink(_ input: [UInt8]) {

@@ -15,6 +15,7 @@
 #include <spawn.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/fsuid.h>
 #include <sys/syscall.h>
 #include <sys/types.h>
 // lgetxattr(2), which the Glibc module leaves out.

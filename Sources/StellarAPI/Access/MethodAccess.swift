@@ -41,6 +41,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Network.info, Methods.Network.getSubnet, Methods.Network.subnets, Methods.Network.getIP,
             Methods.Network.routes, Methods.Network.overview, Methods.Network.ports,
             Methods.Proxy.info, Methods.Proxy.backends, Methods.Proxy.certificates, Methods.Proxy.status,
+            Methods.Proxy.logs,
             Methods.Health.info, Methods.Health.health, Methods.Version.version, Methods.Datastore.info,
             Methods.Replicas.logs, Methods.Replicas.events, Methods.Replicas.usage, Methods.Access.credentials,
             Methods.Volumes.list, Methods.Events.info, Methods.Events.endpoint, Methods.Events.subscribe,

@@ -46,9 +46,17 @@ extension StellarClient {
             return response.certificates
         }
 
-        /// Whether the proxy runs, and what it serves.
-        public func status() async throws -> ProxyStatusResponse {
-            try await client.call(StellarMethods.Proxy.status, ProxyStatusRequest())
+        /// Whether the proxy is running, and the hosts that it serves.
+        ///
+        /// - Parameter app: if not empty, waits up to five seconds for the proxy to apply this app, and reports only the problems
+        ///   that affect it.
+        public func status(app: String = "") async throws -> ProxyStatusResponse {
+            try await client.call(StellarMethods.Proxy.status, ProxyStatusRequest.with { $0.app = app })
+        }
+
+        /// Streams the access log of the contacted node, oldest request first.
+        public func logs(_ request: ProxyLogsRequest, _ body: (ProxyLogsResponse) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Proxy.logs, request, body)
         }
     }
 }

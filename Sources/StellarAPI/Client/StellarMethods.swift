@@ -220,6 +220,7 @@ public enum StellarMethods {
         public static let config = RPCMethod(serviceName, "Config")
         public static let certificates = RPCMethod(serviceName, "Certificates")
         public static let setCertificate = RPCMethod(serviceName, "SetCertificate")
+        public static let logs = RPCMethod(serviceName, "Logs")
         /// New.
         public static let status = RPCMethod(serviceName, "Status")
     }

@@ -75,6 +75,7 @@ struct ConfigurationMember: Sendable {
         ConfigurationMember("NameserverClients", .strings(\.nameserverClients)),
         ConfigurationMember("ProxyHTTPPort", .port(\.proxyHTTPPort)),
         ConfigurationMember("ProxyHTTPSPort", .port(\.proxyHTTPSPort)),
+        ConfigurationMember("ProxyTrustedRanges", .strings(\.proxyTrustedRanges)),
         ConfigurationMember("ProxyTLSEmail", .string(\.proxyTLSEmail)),
         ConfigurationMember("ProxyACMEDirectory", .string(\.proxyACMEDirectory)),
         ConfigurationMember("ProxyACMERoots", .string(\.proxyACMERoots)),

@@ -1,3 +1,4 @@
+import Glibc
 import StellarCore
 import StellarGossip
 
@@ -32,6 +33,7 @@ extension DaemonConfiguration {
         set(flags.joinToken, \.joinToken)
         if !flags.peers.isEmpty { peers = flags.peers }
         if !flags.cniBinPaths.isEmpty { cniBinPaths = flags.cniBinPaths }
+        if !flags.proxyTrustedRanges.isEmpty { proxyTrustedRanges = flags.proxyTrustedRanges }
         if !flags.allowedMounts.isEmpty { allowedMounts = flags.allowedMounts }
         if !flags.allowedRuntimes.isEmpty { allowedRuntimes = flags.allowedRuntimes }
         if !flags.registryHostsDirectories.isEmpty { registryHostsDirectories = flags.registryHostsDirectories }
@@ -119,6 +121,9 @@ extension DaemonConfiguration {
                 problems.append("NameserverClients: \(error)")
             }
         }
+        for text in proxyTrustedRanges where !text.isCIDRRange {
+            problems.append("ProxyTrustedRanges: \"\(text)\" is not a CIDR range such as 10.0.0.0/24 or 2001:db8::/32")
+        }
         if !proxyACMEDirectory.isEmpty, !proxyACMEDirectory.hasPrefix("https://") {
             problems.append("ProxyACMEDirectory: \"\(proxyACMEDirectory)\" is not a URL that begins with https://")
         }
@@ -187,5 +192,15 @@ extension DaemonConfiguration {
         let old = HostPort(address)
         guard let newHost = host ?? old?.host, let newPort = port ?? old?.port else { return }
         address = HostPort(host: newHost, port: newPort).description
+    }
+}
+
+extension String {
+    fileprivate var isCIDRRange: Bool {
+        let parts = split(whereSeparator: { $0 == "/" })
+        guard parts.count == 2, let length = UInt8(parts[1]), self == "\(parts[0])/\(length)" else { return false }
+        var address = in6_addr()
+        return inet_pton(AF_INET, String(parts[0]), &address) == 1 && length <= 32
+            || inet_pton(AF_INET6, String(parts[0]), &address) == 1 && length <= 128
     }
 }

@@ -37,6 +37,8 @@ package struct DaemonConfiguration: Sendable, Hashable {
     package var proxyHTTPPort = 80
     /// The proxy's port for TLS.
     package var proxyHTTPSPort = 443
+    /// The CIDR ranges, IPv4 or IPv6, of CDNs and load balancers whose forwarding headers the proxy trusts.
+    package var proxyTrustedRanges: [String] = []
     /// The address that certificates are ordered with.
     package var proxyTLSEmail = ""
     /// The URL of the directory of the authority that certificates are ordered from (RFC 8555, section 7.1.1); empty for

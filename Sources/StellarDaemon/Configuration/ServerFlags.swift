@@ -40,6 +40,8 @@ package struct ServerFlags: Sendable, Hashable {
     package var proxyHTTPPort: Int?
     /// The proxy's port for TLS.
     package var proxyHTTPSPort: Int?
+    /// The CIDR ranges of CDNs and load balancers in front of the proxy.
+    package var proxyTrustedRanges: [String] = []
     /// The address certificates are ordered with.
     package var proxyTLSEmail: String?
     /// The URL of an ACME authority's directory.

@@ -2,7 +2,7 @@ import NIOCore
 import StellarCore
 import StellarNet
 
-/// Caddy's administration over its unix socket, as far as `caddy` itself has no command for it.
+/// A client for the parts of Caddy's admin API that the `caddy` command does not cover.
 struct CaddyAdmin: Sendable {
     /// Of a response: some 80 bytes for each replica with requests.
     private static let maximumBytes = 4 << 20
@@ -12,17 +12,19 @@ struct CaddyAdmin: Sendable {
 
     struct NoResponse: Error {}
 
-    /// The number of requests under way, by replica.
+    /// Whether Caddy has loaded a configuration. It opens its admin socket before that, even if the load then fails.
+    func isConfigured() async -> Bool { (try? await get("/config/admin"))?["listen"] != nil }
+
+    /// The number of requests in flight, by replica.
     func requests() async throws -> [ProxyTarget: Int] {
         guard case .array(let upstreams) = try await get("/reverse_proxy/upstreams").value else { throw NoResponse() }
         var requests: [ProxyTarget: Int] = [:]
         for upstream in upstreams {
-            guard case .object(let members) = upstream.value,
-                case .string(let address) = members.first(where: { $0.name == "address" })?.node.value,
-                case .number(let text) = members.first(where: { $0.name == "num_requests" })?.node.value,
-                let target = ProxyTarget(dialed: address), let number = Int(text), number > 0
+            guard let target = upstream["address"]?.scalar.flatMap({ ProxyTarget(dialed: $0) }),
+                let number = upstream["num_requests"]?.scalar.flatMap({ Int($0) }), number > 0
             else { continue }
-            requests[target, default: 0] += number
+            // Caddy 2.11 lists each upstream twice.
+            requests[target] = max(requests[target] ?? 0, number)
         }
         return requests
     }

@@ -1,67 +1,84 @@
-import Glibc
 import StellarCore
 
-extension CaddyConfiguration.Apps {
-    /// A certificate that this node cannot use is left out: Caddy would refuse the whole configuration. Its host gets one of the
-    /// node's own authority instead.
-    ///
-    /// - Parameters:
-    ///   - unusable: files that Caddy refuses.
-    ///   - directives: as Caddy's routes, where it takes them.
-    init(
-        _ proxied: ProxyRoutes,
-        without unusable: Set<CaddyConfiguration.CertificateFiles> = [],
-        directives: [[String]: JSONNode] = [:]
-    ) {
-        let secure = proxied.secure
-        routes = proxied.listed.map { place, options in
-            .init(
-                place: place,
-                options: options,
-                isSecure: secure.contains(place.host),
-                directives: directives[options.directives]
-            )
-        }
-        internalHosts = secure.subtracting(proxied.certificates.keys).sorted().filter { host in
-            PrivateDomain.contains(host)
-                && host.utf8.count { $0 == UInt8(ascii: ".") } > CaddyConfiguration.privateDepth
-        }
-        for (host, source) in proxied.certificates.sorted(by: { $0.key < $1.key }) {
-            guard let files = CaddyConfiguration.CertificateFiles(source), !unusable.contains(files) else {
-                internalHosts.append(host)
-                continue
-            }
-            if !certificates.contains(files) { certificates.append(files) }
-        }
+extension CaddyConfiguration {
+    /// The part of the configuration that depends on apps. Caddy must reload when it changes.
+    struct Apps: Sendable, Hashable {
+        /// Hosts with custom settings, in matching order.
+        var hosts: [Host] = []
+        /// Hosts that get a certificate from the cluster's own CA.
+        var internalHosts: [String] = []
+        /// Certificates supplied by users.
+        var certificates: [KeyPair] = []
     }
 
-    /// Why this node cannot use one of the certificates; nil if it can use all of them.
-    static func problem(
-        _ proxied: ProxyRoutes,
-        _ unusable: [CaddyConfiguration.CertificateFiles: String] = [:]
-    ) -> String? {
-        for (host, source) in proxied.certificates.sorted(by: { $0.key < $1.key }) {
-            guard case .files(let certificate, let key) = source else { continue }
-            guard let files = CaddyConfiguration.CertificateFiles(source) else {
-                return
-                    "\(host) has no certificate: this node cannot read \(certificate) and \(key); copy them to all nodes"
-            }
-            if let reason = unusable[files] { return "\(host) has no certificate: \(reason)" }
-        }
-        return nil
+    struct Host: Sendable, Hashable {
+        var name: String
+        /// Whether HTTP requests are redirected to HTTPS.
+        var isSecure = false
+        /// In matching order.
+        var routes: [Route] = []
+    }
+
+    struct Route: Sendable, Hashable {
+        var place: ProxyRoutes.Place
+        /// Nil if Caddy rejects the settings. The route then answers 503.
+        var options: Endpoint.HTTP?
+        /// ``Endpoint/HTTP/directives``, converted to Caddy routes.
+        var directives: JSONNode?
+    }
+
+    /// A certificate chain and its private key, in PEM. The daemon reads the files, because Caddy's user usually cannot.
+    struct KeyPair: Sendable, Hashable {
+        var certificate: String
+        var key: String
+
+        var json: JSONNode { .dictionary([("certificate", .text(certificate)), ("key", .text(key))]) }
     }
 }
 
-extension CaddyConfiguration.CertificateFiles {
-    /// nil where it is not from files, or one of them is not there.
-    init?(_ source: Endpoint.HTTP.Certificate) {
-        guard case .files(let certificate, let key) = source else { return nil }
-        var latest: Int64 = 0
-        for path in [certificate, key] {
-            var status = stat()
-            guard access(path, R_OK) == 0, stat(path, &status) == 0 else { return nil }
-            latest = max(latest, Int64(status.st_mtim.tv_sec))
+extension CaddyConfiguration.Apps {
+    /// - Parameters:
+    ///   - keyPairs: the usable certificates. A host whose certificate is missing here gets one from the cluster's own CA.
+    ///   - directives: the valid directives, converted to Caddy routes.
+    ///   - rejected: the apps whose settings must be left out.
+    init(
+        _ proxied: ProxyRoutes,
+        keyPairs: [Endpoint.HTTP.Certificate: CaddyConfiguration.KeyPair] = [:],
+        directives: [[String]: JSONNode] = [:],
+        rejected: Set<String> = []
+    ) {
+        self.init()
+        let secure = proxied.secure
+        func isRejected(_ host: String) -> Bool { proxied.holders[host].map(rejected.contains) ?? false }
+        for (place, options) in proxied.listed {
+            if hosts.last?.name != place.host {
+                hosts.append(.init(name: place.host, isSecure: secure.contains(place.host)))
+            }
+            var route = CaddyConfiguration.Route(place: place)
+            if !isRejected(place.host), options.directives.isEmpty || directives[options.directives] != nil {
+                route.options = options
+                route.directives = directives[options.directives]
+            }
+            hosts[hosts.count - 1].routes.append(route)
         }
-        self.init(certificate: certificate, key: key, changed: latest)
+        let sources = proxied.certificates
+        for host in secure.sorted() where !isRejected(host) {
+            if let pair = sources[host].flatMap({ keyPairs[$0] }) {
+                if !certificates.contains(pair) { certificates.append(pair) }
+            } else if sources[host] != nil || Self.isDeepPrivateName(host) {
+                internalHosts.append(host)
+            }
+        }
+    }
+
+    private static func isDeepPrivateName(_ host: String) -> Bool {
+        PrivateDomain.contains(host) && host.utf8.count { $0 == UInt8(ascii: ".") } > CaddyConfiguration.privateDepth
+    }
+
+    /// The hosts whose password or directives are not in effect while Caddy runs with `loaded` instead of this value.
+    func unprotectedHosts(in loaded: Self) -> Set<String> {
+        let active = Set(loaded.hosts.flatMap(\.routes))
+        let missing = hosts.flatMap(\.routes).filter { $0.options?.restrictsAccess != false && !active.contains($0) }
+        return Set(missing.map(\.place.host))
     }
 }

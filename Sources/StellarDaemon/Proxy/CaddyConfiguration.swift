@@ -1,313 +1,263 @@
 import StellarCore
 import StellarNet
 
-/// The configuration of Caddy, as its JSON.
+/// Caddy's JSON configuration.
 ///
-/// Which replicas a host has is not in it: Caddy asks ``ProxyNames`` for each request, at most every 100 ms. So deploys, scaling
-/// and restarts never load a new configuration, which would close connections. Only hosts with options of their own have a route
-/// here; without them the last route serves all.
+/// It does not list replicas: Caddy looks them up in ``ProxyNames``. Deploys, scaling and restarts therefore need no reload. Only
+/// hosts with custom settings have a route here, and one catch-all route serves all others.
 struct CaddyConfiguration: Sendable, Hashable {
-    /// The ports of this host that only the proxy's parts use.
+    /// The loopback ports that the proxy's processes use among themselves.
     struct Ports: Sendable, Hashable {
-        /// Of the nameserver, UDP on 127.0.0.1.
+        /// The nameserver's UDP port on 127.0.0.1.
         var names: UInt16
-        /// Of Caddy's own pages: on 127.0.0.1 for hosts of no app, on 127.0.0.2 for hosts without a replica; on 127.0.0.3 it
-        /// answers itself whether a host may have a certificate; on 127.0.0.5 it redirects to HTTPS.
+        /// The port of Caddy's internal servers: 127.0.0.1 for unknown hosts, 127.0.0.2 for hosts without a replica, 127.0.0.3 to
+        /// decide whether a host may get a certificate, and 127.0.0.5 for the redirect to HTTPS.
         var pages: UInt16
     }
 
+    var version: CaddyVersion
     var httpPort: Int
     var httpsPort: Int
     var ports: Ports
-    /// `<StateDir>/proxy`: the socket, and a file for each host with TLS in `tls`.
-    var stateDirectory: String
-    /// `<DataDir>/proxy`: certificates and the log.
-    var dataDirectory: String
-    /// Where certificates of public names are ordered.
+    /// The CIDR ranges of the CDNs and load balancers in front of this node.
+    var trustedProxies: [String] = []
+    /// The CA that issues certificates for public names.
     var authority = ACMEAuthority()
     var apps = Apps()
 
-    /// What it has of apps. Everything else of them is in files, so that few changes need a new configuration.
-    struct Apps: Sendable, Hashable {
-        /// Routes with settings of their own, in the order in which they are compared with a request.
-        var routes: [Route] = []
-        /// Hosts with certificates of the node's own authority.
-        var internalHosts: [String] = []
-        /// Certificates of people.
-        var certificates: [CertificateFiles] = []
-    }
-
-    struct Route: Sendable, Hashable {
-        var place: ProxyRoutes.Place
-        var options: Endpoint.HTTP
-        /// Whether the host has HTTPS, and so takes no requests by HTTP.
-        var isSecure = false
-        /// ``Endpoint/HTTP/directives`` as Caddy's routes; nil without directives, or if Caddy refuses them.
-        var directives: JSONNode?
-    }
-
-    struct CertificateFiles: Sendable, Hashable {
-        var certificate: String
-        var key: String
-        /// When the files changed last: a renewed certificate is another one.
-        var changed: Int64
-    }
-
-    /// How long Caddy uses an answer about the replicas of a host.
-    static let refresh = "100ms"
-    /// How long a request waits for a replica that takes it.
-    static let defaultTryDuration = Duration.seconds(5)
-    /// Private names with up to this many dots need no place in ``Apps/internalHosts``.
+    /// How long a client has to complete the TLS handshake, and then to send a request's headers.
+    private static let headerTimeout = "15s"
+    /// Private names with up to this many dots are covered by ``internalDomains``.
     static let privateDepth = 4
-    /// Names that no public authority issues certificates for. Caddy compares label by label, so each depth is listed.
+    /// Names that no public CA issues certificates for. A wildcard matches one label, so each depth is listed.
     private static let internalDomains =
         ["*"]
         + PrivateDomain.all.flatMap { domain in (0...privateDepth).map { String(repeating: "*.", count: $0) + domain } }
 
-    var text: String { root.text(indented: false) }
-
-    private var root: JSONNode {
-        .dictionary([
-            (
-                "admin",
-                .dictionary([
-                    ("listen", .text("unix/\(stateDirectory)/admin.sock")),
-                    ("config", .dictionary([("persist", .flag(false))])),
-                ])
-            ),
-            ("logging", .dictionary([("logs", .dictionary([("default", log)]))])),
-            ("storage", .dictionary([("module", .text("file_system")), ("root", .text("\(dataDirectory)/storage"))])),
-            ("apps", .dictionary([("http", http), ("tls", tls), ("pki", pki)])),
+    var text: String {
+        let admin: JSONNode = .dictionary([
+            ("listen", .text(CaddyUser.adminAddress)), ("config", .dictionary([("persist", .flag(false))])),
         ])
+        return text(storage: "storage", adding: [("admin", admin), ("logging", logging)])
     }
 
-    private var log: JSONNode {
-        let writer: JSONNode = .dictionary([
-            ("output", .text("file")), ("filename", .text("\(dataDirectory)/caddy.log")), ("roll_size_mb", .number(5)),
-            ("roll_keep", .number(2)),
-        ])
-        return .dictionary([("level", .text("WARN")), ("writer", writer)])
+    /// The same configuration without the running proxy's logs and storage, which `caddy validate` would write to.
+    var textForValidation: String { text(storage: "home", adding: []) }
+
+    /// The configuration without private keys, for display.
+    var redacted: CaddyConfiguration {
+        var copy = self
+        copy.authority = authority.withoutKey
+        // An uploaded certificate and its key are one text.
+        copy.apps.certificates = apps.certificates.map { _ in KeyPair(certificate: "hidden", key: "hidden") }
+        return copy
     }
 
-    /// The machine's own list of authorities is not Caddy's to change.
+    private func text(storage: String, adding members: [(String, JSONNode)]) -> String {
+        let storage: JSONNode = .dictionary([
+            ("module", .text("file_system")), ("root", .text("\(CaddyUser.dataPath)/\(storage)")),
+        ])
+        let apps: JSONNode = .dictionary([("http", http), ("tls", tls), ("pki", pki)])
+        return JSONNode.dictionary(members + [("storage", storage), ("apps", apps)]).text(indented: false)
+    }
+
+    // MARK: Logs
+
+    private var logging: JSONNode {
+        func file(_ name: String, megabytes: Int) -> JSONNode {
+            .dictionary([
+                ("output", .text("file")), ("filename", .text("\(CaddyUser.dataPath)/logs/\(name)")),
+                ("roll_size_mb", .number(megabytes)), ("roll_keep", .number(2)),
+            ])
+        }
+        let accessLogger = JSONNode.texts(["http.log.access"])
+        // Request headers can contain API keys.
+        let omitted = ["request>headers", "request>tls"].map {
+            ($0, JSONNode.dictionary([("filter", .text("delete"))]))
+        }
+        let encoder: JSONNode = .dictionary([
+            ("format", .text("filter")), ("wrap", .dictionary([("format", .text("json"))])),
+            ("fields", .dictionary(omitted)),
+        ])
+        let access: JSONNode = .dictionary([
+            ("include", accessLogger), ("encoder", encoder), ("writer", file(AccessLog.file, megabytes: 10)),
+        ])
+        let others: JSONNode = .dictionary([
+            ("level", .text("WARN")), ("exclude", accessLogger), ("writer", file(CaddyLog.file, megabytes: 5)),
+        ])
+        return .dictionary([("logs", .dictionary([("default", others), ("access", access)]))])
+    }
+
+    // MARK: Certificates
+
+    /// Caddy must not add its CA to the host's trust store.
     private var pki: JSONNode {
         let local: JSONNode = .dictionary([("name", .text("Stellar")), ("install_trust", .flag(false))])
         return .dictionary([("certificate_authorities", .dictionary([("local", local)]))])
     }
 
     private var tls: JSONNode {
-        func policy(_ subjects: [String], _ issuer: JSONNode) -> JSONNode {
-            let names: [(String, JSONNode)] = subjects.isEmpty ? [] : [("subjects", .list(subjects.map { .text($0) }))]
+        func policy(subjects: [String], issuer: JSONNode) -> JSONNode {
+            let names: [(String, JSONNode)] = subjects.isEmpty ? [] : [("subjects", .texts(subjects))]
             return .dictionary(names + [("issuers", .list([issuer])), ("on_demand", .flag(true))])
         }
-        let own: JSONNode = .dictionary([("module", .text("internal"))])
-        let ownAuthority = policy(Self.internalDomains + apps.internalHosts, own)
-        let ask: JSONNode = .dictionary([("ask", .text("http://127.0.0.3:\(ports.pages)/"))])
+        // Caddy rejects a subject that is listed twice.
+        let internalSubjects = Set(Self.internalDomains + apps.internalHosts).sorted()
+        let policies = [
+            policy(subjects: internalSubjects, issuer: .dictionary([("module", .text("internal"))])),
+            policy(subjects: [], issuer: authority.issuer),
+        ]
+        let endpoint = JSONNode.text("http://127.0.0.3:\(ports.pages)/")
+        let permission: (String, JSONNode) =
+            version.hasPermissionModule
+            ? ("permission", .dictionary([("module", .text("http")), ("endpoint", endpoint)])) : ("ask", endpoint)
         let automation: JSONNode = .dictionary([
-            ("on_demand", ask), ("policies", .list([ownAuthority, policy([], authority.issuer)])),
+            ("on_demand", .dictionary([permission])), ("policies", .list(policies)),
         ])
-        let files = apps.certificates.map { files in
-            JSONNode.dictionary([("certificate", .text(files.certificate)), ("key", .text(files.key))])
-        }
-        let loaded: [(String, JSONNode)] = files.isEmpty ? [] : [("load_files", .list(files))]
+        let loaded: [(String, JSONNode)] =
+            apps.certificates.isEmpty ? [] : [("load_pem", .list(apps.certificates.map(\.json)))]
         return .dictionary([("automation", automation), ("certificates", .dictionary(loaded))])
+    }
+
+    /// Allows a certificate only for a host with TLS, or a name that its wildcard covers. Each such host has a file in `tls`.
+    private var certificatePermission: [JSONNode] {
+        let domain = "{http.request.uri.query.domain}"
+        let parent: JSONNode = .dictionary([("input_regexp", .text("^[^.]+(\\..+)$")), ("outputs", .texts(["*${1}"]))])
+        let setWildcard = JSONNode.handler(
+            "map",
+            [
+                ("source", .text(domain)), ("destinations", .texts(["{wildcard}"])), ("mappings", .list([parent])),
+                ("defaults", .texts(["none"])),
+            ]
+        )
+        // The client chooses the name. Used as a path, `x/../shop.org` or `*` would find another host's file.
+        let isHostName = JSONNode.text("\(domain).matches('^[a-z0-9_-]+([.][a-z0-9_-]+)*$')")
+        let hasTLS: JSONNode = .dictionary([
+            ("root", .text("\(CaddyUser.statePath)/tls")), ("try_files", .texts(["/\(domain)", "/{wildcard}"])),
+        ])
+        return [
+            .route([setWildcard]),
+            .route([CaddyPages.response(200)], match: .dictionary([("expression", isHostName), ("file", hasTLS)])),
+            .route([CaddyPages.response(403)]),
+        ]
     }
 
     // MARK: Servers
 
     private var http: JSONNode {
-        .dictionary([
+        let servers: JSONNode = .dictionary([
+            ("http", publicServer(isTLS: false)), ("https", publicServer(isTLS: true)),
+            ("unknown", internalServer(address: 1, routes: CaddyPages.unknownHost)),
+            ("unavailable", internalServer(address: 2, routes: [CaddyPages.unavailable])),
+            ("ask", internalServer(address: 3, routes: certificatePermission)),
+            ("redirect", internalServer(address: 5, routes: [CaddyPages.redirect(httpsPort: httpsPort)])),
+        ])
+        return .dictionary([
             ("http_port", .number(httpPort)), ("https_port", .number(httpsPort)), ("grace_period", .text("10s")),
-            (
-                "servers",
-                .dictionary([
-                    ("http", front(isTLS: false)), ("https", front(isTLS: true)), ("ask", ask),
-                    (
-                        "unknown",
-                        internalServer(1, [health, page(404, "No app has the host name {http.request.host}.")])
-                    ),
-                    ("redirect", internalServer(5, [redirect])),
-                    ("unavailable", internalServer(2, [unavailable])),
-                ])
-            ),
+            ("servers", servers),
         ])
     }
 
-    /// A server for each port, so that a request pays for nothing of the other one: challenges, or the header that offers HTTP/3.
-    private func front(isTLS: Bool) -> JSONNode {
-        let others = proxy(.init(), ProxyNames.name(of: "{http.request.host}", isTLS ? "https" : "http"))
-        // By HTTP, the last route redirects hosts with HTTPS.
-        let listed = apps.routes.filter { isTLS || !$0.isSecure }.map { route($0) }
-        let routes = listed + (isTLS ? [] : [challenge]) + [route([others])]
+    /// Certificates are ordered on demand, and the redirects to HTTPS are our own.
+    private static let noAutomaticHTTPS = ("automatic_https", JSONNode.dictionary([("disable", .flag(true))]))
+
+    private func internalServer(address: Int, routes: [JSONNode]) -> JSONNode {
+        .dictionary([
+            ("listen", .texts(["127.0.0.\(address):\(ports.pages)"])), Self.noAutomaticHTTPS,
+            // These servers also stand in for replicas that use h2c.
+            ("protocols", .texts(["h1", "h2c"])), ("routes", .list(routes)),
+        ])
+    }
+
+    private func publicServer(isTLS: Bool) -> JSONNode {
+        var routes = [Self.normalizeHost]
+        if !version.retriesRequestBodies { routes.append(CaddyReverseProxy.bufferSmallBody) }
+        if !isTLS, !trustedProxies.isEmpty {
+            // A trusted proxy that has terminated TLS must not be redirected to HTTPS, or its client would loop.
+            let wasHTTPS: JSONNode = .dictionary([
+                ("remote_ip", .dictionary([("ranges", .texts(trustedProxies))])),
+                ("header", .headers(["X-Forwarded-Proto": "https"])),
+            ])
+            routes.append(.route([.subroute(appRoutes(isTLS: true))], match: wasHTTPS))
+        }
         var members: [(String, JSONNode)] = [
-            ("listen", .list([.text(":\(isTLS ? httpsPort : httpPort)")])), ("automatic_https", disabled),
-            ("routes", .list(routes)), ("errors", .dictionary([("routes", .list([errors]))])),
+            ("listen", .texts([":\(isTLS ? httpsPort : httpPort)"])), Self.noAutomaticHTTPS,
+            ("read_header_timeout", .text(Self.headerTimeout)), ("logs", .dictionary([])),
+            ("routes", .list(routes + appRoutes(isTLS: isTLS))),
+            ("errors", .dictionary([("routes", .list(CaddyPages.errors))])),
         ]
         if isTLS { members.append(("tls_connection_policies", .list([.dictionary([])]))) }
-        return .dictionary(members)
+        return .dictionary(members + trustedProxySettings(isTLS: isTLS))
     }
 
-    private var unavailable: JSONNode { page(503, "No replica of this app runs at the moment.") }
-
-    /// The same where Caddy finds no replica, and could not ask the page.
-    private var errors: JSONNode {
-        let isUnavailable = JSONNode.dictionary([("expression", .text("{http.error.status_code} == 503"))])
-        return .dictionary([
-            ("match", .list([isUnavailable])),
-            ("handle", .list([.dictionary([("handler", .text("subroute")), ("routes", .list([unavailable]))])])),
-        ])
+    private func trustedProxySettings(isTLS: Bool) -> [(String, JSONNode)] {
+        guard !trustedProxies.isEmpty else { return [] }
+        var members: [(String, JSONNode)] = []
+        if version.resolvesClientAddress {
+            members.append(
+                ("trusted_proxies", .dictionary([("source", .text("static")), ("ranges", .texts(trustedProxies))]))
+            )
+            // Reads X-Forwarded-For from the right, because a client can forge its start.
+            members.append(("trusted_proxies_strict", .number(1)))
+        }
+        if version.acceptsProxyProtocol {
+            let proxyProtocol: JSONNode = .dictionary([
+                ("wrapper", .text("proxy_protocol")), ("allow", .texts(trustedProxies)),
+                ("fallback_policy", .text("SKIP")),
+            ])
+            let tls: [JSONNode] = isTLS ? [.dictionary([("wrapper", .text("tls"))])] : []
+            members.append(("listener_wrappers", .list([proxyProtocol] + tls)))
+        }
+        return members
     }
 
-    /// What an authority requests from a host (RFC 8555, section 8.3). Caddy answers it before any route if this node has ordered, or
-    /// knows the other node's order. If that is to come, the request waits.
-    private var challenge: JSONNode {
-        let match: JSONNode = .dictionary([
-            ("path", .list([.text("/.well-known/acme-challenge/*")]))
-        ])
+    /// Removes the trailing dot from a fully qualified `Host`. If the header is still not a DNS name (it is missing, or an IPv6
+    /// address), the request is answered here, because Caddy could not look it up.
+    private static let normalizeHost: JSONNode = {
+        let isNotName = JSONNode.not(.header("Host", matching: #"^[\w-]+(\.[\w-]+)*(:\d*)?$"#))
+        let dot: JSONNode = .dictionary([("search_regexp", .text(#"\.(:\d*)?$"#)), ("replace", .text("$1"))])
+        let removeDot = JSONNode.handler(
+            "headers",
+            [("request", .dictionary([("replace", .dictionary([("Host", .list([dot]))]))]))]
+        )
+        let routes: [JSONNode] = [.route([removeDot]), .route([.subroute(CaddyPages.unknownHost)], match: isNotName)]
+        return .route([.subroute(routes)], match: isNotName)
+    }()
+
+    // MARK: Routes of apps
+
+    /// Each host that is listed answers all of its requests, so that none falls through to another app's wildcard.
+    private func appRoutes(isTLS: Bool) -> [JSONNode] {
+        let challenge = isTLS ? [] : [acmeChallenge]
+        let listed = apps.hosts.map { host in
+            let routes =
+                host.isSecure && !isTLS
+                ? challenge + [CaddyPages.redirect(httpsPort: httpsPort)]
+                : host.routes.map { route($0, host: host.name) } + [CaddyPages.unknownPath]
+            return JSONNode.route([.subroute(routes)], match: .dictionary([("host", .texts([host.name]))]))
+        }
+        let name = ProxyNames.name(of: "{http.request.host}", isTLS ? "https" : "http")
+        return listed + challenge + [.route(CaddyReverseProxy(configuration: self, name: name).handlers)]
+    }
+
+    /// Caddy answers an ACME challenge (RFC 8555, section 8.3) before any route if it knows the order. This route makes the request
+    /// wait until another node's order has arrived.
+    private var acmeChallenge: JSONNode {
         let name = ProxyNames.name(ofChallenge: "{http.request.uri.path.file}", "{http.request.host}")
-        let known = proxy(.init(), name)
-        return route([known], match: [match], isTerminal: true)
-    }
-
-    /// Certificates are ordered on demand alone, and redirects are ours.
-    private var disabled: JSONNode { .dictionary([("disable", .flag(true))]) }
-
-    /// `*.example.org` of `www.example.org`, as `{wildcard}`.
-    private func wildcard(_ source: String) -> JSONNode {
-        let mapping: JSONNode = .dictionary([
-            ("input_regexp", .text("^[^.]+(\\..+)$")), ("outputs", .list([.text("*${1}")])),
-        ])
-        return .dictionary([
-            ("handler", .text("map")), ("source", .text("{\(source)}")), ("destinations", .list([.text("{wildcard}")])),
-            ("mappings", .list([mapping])), ("defaults", .list([.text("none")])),
-        ])
-    }
-
-    private func route(_ handlers: [JSONNode], match: [JSONNode] = [], isTerminal: Bool = false) -> JSONNode {
-        let matchers: [(String, JSONNode)] = match.isEmpty ? [] : [("match", .list(match))]
-        return .dictionary(matchers + [("handle", .list(handlers))] + (isTerminal ? [("terminal", .flag(true))] : []))
-    }
-
-    /// A file for each host with TLS says which these are.
-    private func hasTLS(_ source: String) -> JSONNode {
-        .dictionary([
-            ("root", .text("\(stateDirectory)/tls")),
-            ("try_files", .list([.text("/{\(source)}"), .text("/{wildcard}")])),
-        ])
-    }
-
-    private var redirect: JSONNode {
-        let port = httpsPort == 443 ? "" : ":\(httpsPort)"
-        let location = "https://{http.request.host}\(port){http.request.uri}"
-        return route([response(308, ["Location": location])])
-    }
-
-    private func response(_ status: Int, _ headers: [String: String] = [:], _ body: String = "") -> JSONNode {
-        .dictionary([
-            ("handler", .text("static_response")), ("status_code", .number(status)), ("headers", .headers(headers)),
-            ("body", .text(body)),
-        ])
-    }
-
-    /// For a load balancer before the nodes: it asks by their address, which is the host of no app.
-    private var health: JSONNode {
-        let match: JSONNode = .dictionary([("path", .list([.text("/healthz")]))])
-        return route([response(200, [:], "ok\n")], match: [match], isTerminal: true)
-    }
-
-    private func page(_ status: Int, _ text: String) -> JSONNode {
-        let body = "<!doctype html><meta charset=utf-8><title>\(status)</title><h1>\(status)</h1><p>\(text)</p>\n"
-        var headers = ["Content-Type": "text/html; charset=utf-8"]
-        if status == 503 { headers["Retry-After"] = "5" }
-        return route([response(status, headers, body)])
-    }
-
-    private func internalServer(_ address: Int, _ routes: [JSONNode]) -> JSONNode {
-        .dictionary([
-            ("listen", .list([.text("127.0.0.\(address):\(ports.pages)")])), ("automatic_https", disabled),
-            // It also stands for replicas that speak HTTP/2 without TLS.
-            ("protocols", .list([.text("h1"), .text("h2c")])),
-            ("routes", .list(routes)),
-        ])
-    }
-
-    private var ask: JSONNode {
-        let domain = "http.request.uri.query.domain"
-        // A client chooses the name. As a path, `x/../shop.org` or `*` would find the file of another host.
-        let isName = JSONNode.text("{\(domain)}.matches('^[a-z0-9_-]+([.][a-z0-9_-]+)*$')")
-        return internalServer(
-            3,
-            [
-                route([wildcard(domain)]),
-                route(
-                    [response(200)],
-                    match: [.dictionary([("expression", isName), ("file", hasTLS(domain))])],
-                    isTerminal: true
-                ),
-                route([response(403)]),
-            ]
+        return .route(
+            CaddyReverseProxy(configuration: self, name: name).handlers,
+            match: .paths(["/.well-known/acme-challenge/*"])
         )
     }
 
-    // MARK: To the replicas
-
-    private func route(_ listed: Route) -> JSONNode {
-        let (place, options) = (listed.place, listed.options)
-        var match: [(String, JSONNode)] = [("host", .list([.text(place.host)]))]
-        if !place.path.isEmpty { match.append(("path", .list([.text(place.path), .text("\(place.path)/*")]))) }
-        // They may say who is let in: without them nobody is.
-        guard options.directives.isEmpty || listed.directives != nil else {
-            return route([response(503)], match: [.dictionary(match)], isTerminal: true)
-        }
-        let own =
-            listed.directives.map { [JSONNode.dictionary([("handler", .text("subroute")), ("routes", $0)])] } ?? []
-        let name = ProxyNames.name(ofRoute: place.key, isTLS: options.upstream == .https)
-        let replicas = proxy(options, name, host: place.host)
-        return route(CaddyHandlers(options).all + own + [replicas], match: [.dictionary(match)], isTerminal: true)
-    }
-
-    /// - Parameters:
-    ///   - name: what the nameserver is asked for.
-    ///   - host: of a route with settings of its own.
-    private func proxy(_ options: Endpoint.HTTP, _ name: String, host: String = "") -> JSONNode {
-        let resolver: JSONNode = .dictionary([("addresses", .list([.text("udp/127.0.0.1:\(ports.names)")]))])
-        let upstreams: JSONNode = .dictionary([
-            ("source", .text("srv")), ("name", .text(name)), ("refresh", .text(Self.refresh)),
-            ("dial_timeout", .text("1s")), ("resolver", resolver),
-        ])
-        let balancing: JSONNode = .dictionary([
-            ("selection_policy", .dictionary([("policy", .text(options.policy.rawValue))])),
-            ("try_duration", .text(GoDuration.format(options.proxyTryDuration ?? Self.defaultTryDuration))),
-            ("try_interval", .text("100ms")),
-        ])
-        var transport: [(String, JSONNode)] = [
-            ("protocol", .text("http")), ("resolver", resolver), ("dial_timeout", .text("2s")),
-            // Otherwise Caddy asks for gzip where the client does not, and unpacks it again.
-            ("compression", .flag(false)),
-        ]
-        if let limit = options.timeouts {
-            transport.append(("response_header_timeout", .text(GoDuration.format(limit))))
-        }
-        switch options.upstream {
-        case .http: break
-        case .h2c: transport.append(("versions", .list([.text("h2c")])))
-        case .https:
-            let name = host.hasPrefix("*.") ? String(host.dropFirst(2)) : host
-            let skips: [(String, JSONNode)] = options.skipsVerification ? [("insecure_skip_verify", .flag(true))] : []
-            transport.append(("tls", .dictionary([("server_name", .text(name))] + skips)))
-        }
-        var members: [(String, JSONNode)] = [
-            ("handler", .text("reverse_proxy")), ("dynamic_upstreams", upstreams), ("load_balancing", balancing),
-            ("transport", .dictionary(transport)),
-        ]
-        if let limit = options.proxyFailTimeout {
-            let passive: JSONNode = .dictionary([("fail_duration", .text(GoDuration.format(limit)))])
-            members.append(("health_checks", .dictionary([("passive", passive)])))
-        }
-        if !options.proxyUpstreamHeaders.isEmpty {
-            let headers = JSONNode.headers(options.proxyUpstreamHeaders)
-            members.append(("headers", .dictionary([("request", .dictionary([("set", headers)]))])))
-        }
-        return .dictionary(members)
+    private func route(_ route: Route, host: String) -> JSONNode {
+        let path = route.place.path
+        let match: JSONNode? = path.isEmpty ? nil : .paths([path, "\(path)/*"])
+        // The settings may restrict access, so the route is never served without them.
+        guard let options = route.options else { return .route([.subroute([CaddyPages.misconfigured])], match: match) }
+        let name = ProxyNames.name(ofRoute: route.place.key, isTLS: options.upstream == .https)
+        let proxy = CaddyReverseProxy(configuration: self, name: name, options: options, host: host)
+        let directives = route.directives.map { [JSONNode.handler("subroute", [("routes", $0)])] } ?? []
+        return .route(CaddyHandlers(options).all + directives + proxy.handlers, match: match)
     }
 }

@@ -1,12 +1,14 @@
 import StellarCore
 
-/// What Caddy does with a request before it reaches a replica.
+/// The Caddy handlers that apply an endpoint's settings to a request before it is proxied.
 struct CaddyHandlers {
     var options: Endpoint.HTTP
 
     init(_ options: Endpoint.HTTP) { self.options = options }
 
-    var all: [JSONNode] { [authentication, headers, compression, bodyLimit, strippedPath].compactMap { $0 } }
+    var all: [JSONNode] {
+        [authentication, headers, compression, declaredSizeLimit, bodyLimit, strippedPath].compactMap { $0 }
+    }
 
     private var authentication: JSONNode? {
         guard !options.users.isEmpty else { return nil }
@@ -38,11 +40,17 @@ struct CaddyHandlers {
         ])
     }
 
-    private var bodyLimit: JSONNode? {
-        options.maximumBodyBytes.map {
-            .dictionary([("handler", .text("request_body")), ("max_size", .number(Int(clamping: $0)))])
+    /// Rejects a request whose `Content-Length` is too large before the app sees any of it.
+    private var declaredSizeLimit: JSONNode? {
+        options.maximumBodyBytes.map { limit in
+            let length = "{http.request.header.Content-Length}"
+            let isTooLarge = JSONNode.expression("\(length) != '' && double(\(length)) > \(limit).0")
+            let error = JSONNode.handler("error", [("status_code", .number(413))])
+            return .subroute([.route([error], match: isTooLarge)])
         }
     }
+
+    private var bodyLimit: JSONNode? { options.maximumBodyBytes.map { .bodyLimit(Int(clamping: $0)) } }
 
     private var strippedPath: JSONNode? {
         guard options.stripsPath else { return nil }
@@ -50,9 +58,10 @@ struct CaddyHandlers {
     }
 }
 
-/// Short forms, as the configuration has hundreds of values.
+/// Shorthands for reading and writing Caddy's JSON.
 extension JSONNode {
     static func text(_ value: String) -> JSONNode { JSONNode(.string(value)) }
+    static func texts(_ values: [String]) -> JSONNode { .list(values.map { .text($0) }) }
     static func number(_ value: Int) -> JSONNode { JSONNode(.number("\(value)")) }
     static func flag(_ value: Bool) -> JSONNode { JSONNode(.bool(value)) }
     static func list(_ values: [JSONNode]) -> JSONNode { JSONNode(.array(values)) }
@@ -61,5 +70,37 @@ extension JSONNode {
     }
     static func headers(_ values: [String: String]) -> JSONNode {
         .dictionary(values.sorted { $0.key < $1.key }.map { ($0.key, .list([.text($0.value)])) })
+    }
+
+    static func handler(_ name: String, _ members: [(String, JSONNode)] = []) -> JSONNode {
+        .dictionary([("handler", .text(name))] + members)
+    }
+    static func subroute(_ routes: [JSONNode]) -> JSONNode { .handler("subroute", [("routes", .list(routes))]) }
+    static func bodyLimit(_ bytes: Int) -> JSONNode { .handler("request_body", [("max_size", .number(bytes))]) }
+
+    /// A route that passes the requests that satisfy `match`, or all requests, through `handlers`.
+    static func route(_ handlers: [JSONNode], match: JSONNode? = nil) -> JSONNode {
+        .dictionary((match.map { [("match", .list([$0]))] } ?? []) + [("handle", .list(handlers))])
+    }
+
+    static func expression(_ text: String) -> JSONNode { .dictionary([("expression", .text(text))]) }
+    static func not(_ matcher: JSONNode) -> JSONNode { .dictionary([("not", .list([matcher]))]) }
+    static func paths(_ patterns: [String]) -> JSONNode { .dictionary([("path", .texts(patterns))]) }
+    static func header(_ name: String, matching pattern: String) -> JSONNode {
+        .dictionary([("header_regexp", .dictionary([(name, .dictionary([("pattern", .text(pattern))]))]))])
+    }
+
+    /// The member of an object with this name.
+    subscript(name: String) -> JSONNode? {
+        guard case .object(let members) = value else { return nil }
+        return members.first { $0.name == name }?.node
+    }
+
+    /// The text of a string or a number.
+    var scalar: String? {
+        switch value {
+        case .string(let text), .number(let text): text
+        default: nil
+        }
     }
 }

@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarSystem
 
 /// Caddy's log: a line of JSON for each entry, from warnings on.
 struct CaddyLog: Sendable {
@@ -18,24 +19,27 @@ struct CaddyLog: Sendable {
     /// As much of the end as some dozen entries take.
     private static let maximumBytes = 64 << 10
 
-    var path: String
+    static let file = "caddy.log"
+
+    private let directory: String
     /// The latest entry that ``news()`` has seen, and the file's size then; nil before its first call.
     private var last: Entry?
     private var size: off_t?
 
-    init(path: String) { self.path = path }
+    init(directory: String) { self.directory = directory }
 
-    /// The latest entries, the oldest first.
+    /// The most recent entries, oldest first.
     func entries() -> [Entry] {
-        ((try? Disk.tail(path, bytes: Self.maximumBytes)) ?? []).split(separator: UInt8(ascii: "\n")).compactMap {
-            Entry(Array($0))
+        let bytes = try? DirectoryOwner.access(directory) {
+            try Disk.tail("\($0)/\(Self.file)", bytes: Self.maximumBytes)
         }
+        return (bytes ?? []).split(separator: UInt8(ascii: "\n")).compactMap { Entry(Array($0)) }
     }
 
     /// Errors since the last call, without those of single requests, which strangers can cause; none at the first call.
     mutating func news() -> [Entry] {
         var status = stat()
-        let present = stat(path, &status) == 0 ? status.st_size : 0
+        let present = stat("\(directory)/\(Self.file)", &status) == 0 ? status.st_size : 0
         guard present != size else { return [] }
         let (all, isFirst) = (entries(), size == nil)
         // After a roll of the file its end is elsewhere, and all of it is new.
@@ -46,21 +50,16 @@ struct CaddyLog: Sendable {
 }
 
 extension CaddyLog.Entry {
-    /// nil for what is no entry, such as a line that is cut.
+    /// Returns nil if the line is not a complete log entry.
     init?(_ line: [UInt8]) {
-        guard case .object(let members)? = try? JSONReader.read(line, maximumSize: line.count).value else { return nil }
-        func text(_ name: String) -> String? {
-            switch members.first(where: { $0.name == name })?.node.value {
-            case .string(let text), .number(let text): text
-            default: nil
-            }
-        }
+        guard let root = try? JSONReader.read(line, maximumSize: line.count) else { return nil }
+        func text(_ name: String) -> String? { root[name]?.scalar }
         guard let time = text("ts").flatMap(Double.init).flatMap({ Int64(exactly: $0.rounded(.down)) }),
             let message = text("msg")
         else { return nil }
         self.init(
             time: time,
-            isError: text("level") == "error",
+            isError: ["error", "fatal"].contains(text("level")),
             part: text("logger") ?? "",
             message: message,
             error: text("error") ?? "",

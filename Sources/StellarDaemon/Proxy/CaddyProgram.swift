@@ -2,68 +2,127 @@ import Glibc
 import StellarCore
 import StellarSystem
 
-/// The commands of an installed Caddy.
-struct CaddyProgram {
-    /// The first that asks a nameserver for replicas, with a nameserver and a limit of its own.
-    private static let oldest = (major: 2, minor: 6)
-    /// Caddy checks and applies a configuration in some tens of milliseconds.
+/// Runs the commands of an installed Caddy, as Caddy's user.
+struct CaddyProgram: Sendable {
+    /// Caddy normally validates or loads a configuration in well under a second.
     private static let limit = Duration.seconds(20)
+    /// Validations share a scratch storage, so only one runs at a time.
+    private static let validations = KeyedLock<String>()
 
     var path: String
-    /// Its home.
-    var directory: String
+    var version: CaddyVersion
+    var user: CaddyUser
 
-    func run(_ arguments: [String], input: [UInt8] = []) async throws -> ProgramRun.Outcome {
-        try await ProgramRun(
-            path: path,
-            arguments: arguments,
-            environment: ["HOME": directory],
-            input: input,
-            outputLimit: 1 << 20,
-            timeLimit: Self.limit
-        ).outcome()
-    }
-
-    /// The last line of what it says about an error.
-    static func reason(_ errors: [UInt8]) -> String {
-        String(decoding: errors, as: UTF8.self).split(separator: "\n").last.map(String.init) ?? ""
-    }
-
-    /// Why Caddy does not take a certificate; nil if it does.
-    func problem(with files: CaddyConfiguration.CertificateFiles) async throws -> String? {
-        let pair: JSONNode = .dictionary([("certificate", .text(files.certificate)), ("key", .text(files.key))])
-        let certificates: JSONNode = .dictionary([("load_files", .list([pair]))])
-        let configuration: JSONNode = .dictionary([
-            ("apps", .dictionary([("tls", .dictionary([("certificates", certificates)]))]))
-        ])
-        let input = Array(configuration.text(indented: false).utf8)
-        return try await check("a certificate", ["validate", "--config", "-"], input).refusal.map(Self.reason)
-    }
-
-    /// - Parameter what: is in `input`, for errors.
-    /// - Returns: what Caddy printed, and its errors if it refuses the input.
-    private func check(
-        _ what: String,
-        _ arguments: [String],
-        _ input: [UInt8]
-    ) async throws -> (output: [UInt8], refusal: [UInt8]?) {
-        switch try await run(arguments, input: input) {
-        case .ended(.exited(0), let output, _): return (output, nil)
-        case .ended(_, let output, let errors): return (output, errors)
-        case .failed(let reason): throw DiskError(.internalError, "cannot check \(what): caddy \(reason)")
-        case .timedOut: throw DiskError(.unavailable, "cannot check \(what): caddy does not respond")
+    /// Asks the Caddy at `path` for its version.
+    ///
+    /// - Throws: ``DiskError`` if it is too old or does not respond.
+    init(path: String, user: CaddyUser) async throws {
+        self.path = path
+        self.user = user
+        guard case .ended(_, let output, _) = try await Self.run(path, ["version"], environment: [:], input: []) else {
+            throw DiskError(.unavailable, "cannot run \(path) version; check the installation of Caddy")
+        }
+        version = CaddyVersion(String(decoding: output, as: UTF8.self)) ?? .newestKnown
+        guard version >= .oldestSupported else {
+            throw DiskError(
+                .failedPrecondition,
+                "caddy \(version) is too old; install \(CaddyVersion.oldestSupported) or later"
+            )
         }
     }
 
-    /// What directives of a Caddyfile do with a request, as routes of Caddy's configuration.
+    private static func run(
+        _ path: String,
+        _ arguments: [String],
+        environment: [String: String],
+        input: [UInt8]
+    ) async throws -> ProgramRun.Outcome {
+        try await ProgramRun(
+            path: path,
+            arguments: arguments,
+            environment: environment,
+            input: input,
+            outputLimit: 1 << 20,
+            timeLimit: limit
+        ).outcome()
+    }
+
+    /// Finds the error message in Caddy's output, which can also contain log entries and a stack trace.
+    static func errorMessage(in output: [UInt8]) -> String {
+        let lines = String(decoding: output, as: UTF8.self).split(separator: "\n")
+        let marks = ["Error: ", "validate: ", "panic: ", "fatal error: "]
+        if let line = lines.first(where: { line in marks.contains { line.hasPrefix($0) } }) {
+            // Caddy names every module on the way to the one that failed.
+            let start = line.ranges(of: ": provision ").last?.upperBound ?? line.startIndex
+            return String(line[start...].trimmingPrefix("Error: "))
+        }
+        guard let last = lines.last else { return "" }
+        guard let entry = CaddyLog.Entry(Array(last.utf8)) else { return String(last) }
+        return entry.isError ? [entry.message, entry.error].filter { !$0.isEmpty }.joined(separator: ": ") : ""
+    }
+
+    /// Makes the running Caddy load a configuration, even if it is unchanged.
     ///
-    /// - Throws: ``DiskError``: `invalidArgument` where Caddy refuses them, or they are about more than requests.
+    /// - Throws: ``DiskError``. Caddy then keeps its previous configuration.
+    func load(_ configuration: CaddyConfiguration) async throws {
+        let arguments = ["reload", "--force", "--config", "-", "--address", CaddyUser.adminAddress]
+        if let errors = try await run(arguments, input: configuration.text).errors {
+            throw DiskError(.failedPrecondition, "caddy rejected the configuration: \(Self.errorMessage(in: errors))")
+        }
+    }
+
+    /// Returns why Caddy would reject a configuration, or nil if it is valid. The running proxy is not affected.
+    func problem(with configuration: CaddyConfiguration) async throws -> String? {
+        try await Self.validations.withUncancelledLock(user.dataDirectory) {
+            // Validation creates a certificate authority. One that a crash left incomplete would fail all later validations.
+            _ = try? DirectoryOwner.access("\(user.dataDirectory)/home") {
+                try Disk.removeDirectory("\($0)/\(SharedPlace.authority)")
+            }
+            return try await problem(withJSON: configuration.textForValidation)
+        }
+    }
+
+    /// Returns why Caddy would reject a certificate, or nil if it is valid.
+    func problem(with pair: CaddyConfiguration.KeyPair) async throws -> String? {
+        let certificates: JSONNode = .dictionary([("load_pem", .list([pair.json]))])
+        let configuration: JSONNode = .dictionary([
+            ("apps", .dictionary([("tls", .dictionary([("certificates", certificates)]))]))
+        ])
+        return try await problem(withJSON: configuration.text(indented: false))
+    }
+
+    private func problem(withJSON text: String) async throws -> String? {
+        try await run(["validate", "--config", "-"], input: text).errors.map(Self.errorMessage)
+    }
+
+    /// - Returns: Caddy's standard output, and its standard error if it failed.
+    private func run(_ arguments: [String], input: String) async throws -> (output: [UInt8], errors: [UInt8]?) {
+        try user.prepare()
+        let shell = user.shellArguments(running: [path] + arguments)
+        switch try await Self.run("/bin/sh", shell, environment: user.environment, input: Array(input.utf8)) {
+        case .ended(.exited(0), let output, _): return (output, nil)
+        case .ended(_, let output, let errors): return (output, errors)
+        case .failed(let reason): throw DiskError(.internalError, "caddy \(arguments[0]) \(reason)")
+        case .timedOut: throw DiskError(.unavailable, "caddy \(arguments[0]) timed out")
+        }
+    }
+
+    /// Converts Caddyfile directives to routes in Caddy's JSON format.
+    ///
+    /// - Throws: ``DiskError`` with `invalidArgument` if Caddy rejects them, or if they configure more than request handling.
     func routes(of directives: [String]) async throws -> JSONNode {
-        let input = Array((":1 {\n" + directives.joined(separator: "\n") + "\n}\n").utf8)
-        let place = ["--config", "/dev/stdin", "--adapter", "caddyfile"]
-        let output = try await accepted(["adapt"] + place, input)
-        // Adapting alone finds no wrong value.
-        _ = try await accepted(["validate"] + place, input)
+        let caddyfile = ":1 {\n" + directives.joined(separator: "\n") + "\n}\n"
+        let (output, errors) = try await run(
+            ["adapt", "--config", "/dev/stdin", "--adapter", "caddyfile"],
+            input: caddyfile
+        )
+        if let errors {
+            // The file name and line number refer to the generated Caddyfile, so they would not help the user.
+            let reason = Self.errorMessage(in: errors)
+            let text =
+                reason.hasPrefix("/dev/stdin") ? reason.drop { $0 != " " }.drop { " -".contains($0) } : reason[...]
+            throw DiskError(.invalidArgument, String(text))
+        }
         var node = try JSONReader.read(output, maximumSize: output.count)
         for name in ["apps", "http", "servers", "srv0"] {
             guard case .object(let members) = node.value, members.count == 1, members[0].name == name else {
@@ -79,35 +138,6 @@ struct CaddyProgram {
 
     private static let notForRequests = DiskError(
         .invalidArgument,
-        "they are not for requests alone: other servers, tls and log are not possible here"
+        "only directives that handle requests are allowed, not other servers, tls or log"
     )
-
-    private func accepted(_ arguments: [String], _ input: [UInt8]) async throws -> [UInt8] {
-        let (output, refusal) = try await check("directives", arguments, input)
-        guard let refusal else { return output }
-        let lines = String(decoding: refusal, as: UTF8.self).split(separator: "\n")
-        let line = lines.first { $0.hasPrefix("Error: ") || $0.hasPrefix("validate: ") } ?? lines.last ?? ""
-        // A line of the text around the directives says nothing to people.
-        let reason = line.trimmingPrefix("Error: ")
-        let isPlaced = reason.hasPrefix("/dev/stdin")
-        let words = isPlaced ? reason.drop { $0 != " " }.drop { " -".contains($0) } : reason
-        throw DiskError(.invalidArgument, String(words))
-    }
-
-    /// - Throws: ``DiskError`` for one that is too old.
-    func checkVersion() async throws {
-        guard case .ended(.exited(0), let output, _) = try await run(["version"]) else { return }
-        let text = String(decoding: output, as: UTF8.self)
-        guard let version = Self.numbers(text), version < Self.oldest else { return }
-        throw DiskError(
-            .failedPrecondition,
-            "caddy \(version.0).\(version.1) is too old; install \(Self.oldest.major).\(Self.oldest.minor) or later"
-        )
-    }
-
-    /// Of `v2.6.2 h1:…` or `2.6.2`; nil for another text, such as that of a build of one's own.
-    static func numbers(_ text: String) -> (Int, Int)? {
-        let parts = text.drop { $0 == "v" }.split(separator: ".").prefix(2).compactMap { Int($0) }
-        return parts.count == 2 ? (parts[0], parts[1]) : nil
-    }
 }

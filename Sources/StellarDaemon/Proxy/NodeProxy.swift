@@ -13,6 +13,8 @@ actor NodeProxy {
     struct Settings: Sendable {
         var httpPort: Int
         var httpsPort: Int
+        /// The CIDR ranges of the CDNs and load balancers in front of this node.
+        var trustedProxies: [String]
         var authority: ACMEAuthority
         /// How long a replica has to accept a connection when somebody lists them.
         var probeLimit: Duration
@@ -28,13 +30,11 @@ actor NodeProxy {
 
     /// How often to look whether its processes run.
     static let period = Duration.seconds(2)
-    /// Delays between starts that fail, doubling.
-    static let delays = (first: Duration.seconds(1), longest: Duration.seconds(30))
     /// How long after a refused configuration it is tried again.
     private static let refusalPause = Duration.seconds(30)
 
     nonisolated let settings: Settings
-    private let parts: ProxyParts
+    nonisolated let parts: ProxyParts
     private let book: LiveAppBook
     private let directory: ServiceDirectory
     private let certificates: SharedCertificates
@@ -64,8 +64,9 @@ actor NodeProxy {
     /// How often in a row a Caddy gave no response.
     private var silence: (caddy: DetachedProcess, count: Int)?
     private(set) var status = Status.unused
-    private var nextStart = ContinuousClock.now
-    private var delay = NodeProxy.delays.first
+    private var backoff = CaddyBackoff()
+    /// The installed Caddy, and the change time of its binary when it was inspected.
+    private var installed: (caddy: CaddyProgram, changed: [Int])?
 
     init(
         _ settings: Settings,
@@ -78,16 +79,35 @@ actor NodeProxy {
         (self.settings, self.parts, self.book) = (settings, parts, book)
         (self.directory, self.certificates, self.logger) = (directory, certificates, logger)
         files = ProxyFiles(parts: parts)
-        log = CaddyLog(path: "\(parts.dataDirectory)/caddy.log")
+        log = CaddyLog(directory: parts.logDirectory)
     }
 
-    /// What is wrong, in words; nil if nothing is.
-    var problem: String? {
-        if case .failed(let reason) = status { return "the proxy does not run: \(reason)" }
-        if let refused { return "the proxy keeps its former configuration: \(refused.reason)" }
-        if let unwritten { return "the proxy does not know the newest replicas: \(unwritten)" }
-        return settings.authority.problem ?? checked.problem(routes)
-            ?? HostCertificate.problem(routes, in: parts.dataDirectory)
+    /// Describes everything that is wrong with the proxy, one line each.
+    ///
+    /// - Parameter app: leaves out the problems that affect only other apps.
+    func problems(affecting app: String? = nil) -> [String] {
+        if case .failed(let reason) = status { return ["the proxy is not running: \(reason)"] }
+        let routes = app.map { self.routes.only(app: $0) } ?? self.routes
+        let general = [
+            backoff.crashLoop.map { "the proxy keeps restarting: \($0)" },
+            refused.map { "the proxy still uses its previous configuration: \($0.reason)" },
+            unwritten.map { "the proxy's list of replicas is out of date: \($0)" }, settings.authority.problem,
+        ]
+        let certificate = HostCertificate.problem(routes, in: parts.dataDirectory)
+        return general.compactMap { $0 } + checked.problems(of: routes) + [certificate].compactMap { $0 }
+    }
+
+    /// The version of the running Caddy.
+    var version: CaddyVersion? { loaded == nil ? nil : parts.startedVersion }
+
+    /// Waits until the proxy serves the apps that this node knows or has failed to, but no longer than `limit`.
+    func waitUntilCurrent(limit: Duration) async throws {
+        let end = ContinuousClock.now + limit
+        while ContinuousClock.now < end, book.current.apps.values.contains(where: \.app.hasHost) {
+            if case .failed = status { return }
+            if basis == book.current.versions, loaded == checked.apps || refused?.apps == checked.apps { return }
+            try await Task.sleep(for: .milliseconds(20))
+        }
     }
 
     /// The certificates of hosts with HTTPS, and those that people added, by name.
@@ -102,6 +122,8 @@ actor NodeProxy {
 
     /// Follows apps and replicas until cancelled. The proxy goes on.
     func run() async {
+        // The storage must belong to Caddy's user before certificates are written to it. Starting Caddy reports any error.
+        try? parts.user.prepare()
         await withDiscardingTaskGroup { group in
             group.addTask {
                 await self.book.follow(with: self.directory, every: Self.period) {
@@ -142,7 +164,7 @@ actor NodeProxy {
 
     /// - Returns: false if more than replicas changed, or it cannot write.
     private func writeReplicas() -> Bool {
-        guard basis == book.current.versions else { return false }
+        guard basis == book.current.versions, refused == nil else { return false }
         let changed = routes.update(directory.takeChanges(for: .routes)) { [directory] in directory.serving($0) }
         return (try? files.replace(changed)) != nil
     }
@@ -165,24 +187,62 @@ actor NodeProxy {
         guard !routes.routes.isEmpty || !files.isCurrent || apps.contains(where: \.app.hasHost) else { return false }
         var new = ProxyRoutes(apps, replicas: directory.serving())
         new.use(added: certificates.added.all())
-        checked = await checked.checked(new, by: parts.caddy())
+        checked = (try? await check(new)) ?? CheckedSettings(unchecked: new)
         guard write(new) else { return false }
         (routes, basis) = (new, current.versions)
         return true
     }
 
-    /// Finds wrong settings before an app has them. Without a Caddy here, other nodes report them.
-    nonisolated func check(_ app: App) async throws {
-        if let caddy = parts.caddy() { try await CheckedSettings.check(app, by: caddy) }
+    /// Has Caddy validate the whole configuration as it would be with `app`, before the app is committed.
+    ///
+    /// If this node has no Caddy, the other nodes report invalid settings after the deploy.
+    ///
+    /// - Throws: ``DiskError`` if Caddy rejects the app's settings.
+    func check(_ app: App) async throws {
+        guard app.hasHost else { return }
+        let others = book.current.apps.values.filter { $0.app.name != app.name }
+        var candidate = DesiredApp(app: app, assignment: Assignment(), createdAt: .max)
+        // It has no placement yet, and without one only services with zero replicas get routes.
+        for index in app.services.indices { candidate.app.services[index].replicas = 0 }
+        var routes = ProxyRoutes(others + [candidate])
+        routes.use(added: certificates.added.all())
+        guard let reason = try? await check(routes, newest: app.name).rejected[app.name] else { return }
+        throw DiskError(.invalidArgument, "caddy rejects the proxy settings of \(app.name): \(reason)")
     }
 
-    /// Writes down where the replicas are. The files that its present configuration needs stay until it has the next one.
+    private func checkAgain() async {
+        await updates.withUncancelledLock(0) {
+            self.checked.invalidate()
+            _ = await self.writeNewest()
+        }
+    }
+
+    private func check(_ routes: ProxyRoutes, newest: String? = nil) async throws -> CheckedSettings {
+        let caddy = try await installedCaddy()
+        try settings.authority.copyRoots(to: parts.dataDirectory)
+        // Validation opens no ports.
+        let base = configuration(version: caddy.version, ports: .init(names: 1, pages: 1))
+        return await checked.checking(routes, base: base, caddy: caddy, storage: parts.storage, newest: newest)
+    }
+
+    /// Writes the files that list the replicas. Files that Caddy's current configuration needs stay until it has loaded the next one.
     ///
-    /// - Returns: false if that failed: then the next pass writes again.
+    /// - Returns: false if that failed. The next pass tries again.
     private func write(_ new: ProxyRoutes) -> Bool {
         do {
-            let isLoaded = loaded.map { $0 == checked.apps(new) } ?? (parts.running(.caddy) == nil)
-            try files.write(new.files, secure: new.secure, keepsOthers: !isLoaded)
+            let isLoaded = loaded.map { $0 == checked.apps } ?? (parts.running(.caddy) == nil)
+            var replicas = new.files
+            if refused != nil, let loaded {
+                // Without replicas these hosts answer 503, rather than serve pages without their password.
+                let unprotected = checked.apps.unprotectedHosts(in: loaded)
+                for host in unprotected { replicas[host] = [] }
+                for route in (loaded.hosts + checked.apps.hosts).filter({ unprotected.contains($0.name) }).flatMap(
+                    \.routes
+                ) {
+                    replicas[ProxyTable.file(ofRoute: route.place.key)] = []
+                }
+            }
+            try files.write(replicas, secure: new.secure, keepsOthers: !isLoaded)
             unwritten = nil
             return true
         } catch {
@@ -201,24 +261,30 @@ actor NodeProxy {
         guard !routes.routes.isEmpty, await certificates.synchronize(), let caddy = parts.running(.caddy) else {
             return
         }
-        // Caddy signs with its former authority until it starts again.
-        logger.info("the proxy starts again, with the authority for private names that other nodes have")
-        caddy.signal(SIGTERM)
+        // Caddy reads its CA only at startup.
+        await stop(caddy, reason: "it is restarting to use the cluster's CA for private names")
     }
 
     /// Adds, replaces or deletes a person's certificate, for all nodes.
     ///
     /// - Parameter text: the chain and its key, in PEM; nil deletes it.
     func setCertificate(_ text: String?, for host: String) async throws {
-        if let text { try await certificates.added.check(text, for: host, by: requiredCaddy()) }
+        if let text { try await certificates.added.check(text, for: host, by: installedCaddy()) }
         try await certificates.setAdded(text, for: host)
         await update()
     }
 
-    private func requiredCaddy() throws -> CaddyProgram {
-        guard let caddy = parts.caddy() else {
+    private func installedCaddy() async throws -> CaddyProgram {
+        var file = stat()
+        guard let path = parts.caddyPath(), stat(path, &file) == 0 else {
             throw DiskError(.failedPrecondition, "this host has no caddy; install it: apt install caddy")
         }
+        let changed = [file.st_ctim.tv_sec, file.st_ctim.tv_nsec]
+        if let installed, installed.caddy.path == path, installed.changed == changed { return installed.caddy }
+        let caddy = try await CaddyProgram(path: path, user: parts.user)
+        // Another version may accept other settings.
+        if installed?.caddy.version != caddy.version { checked.invalidate() }
+        installed = (caddy, changed)
         return caddy
     }
 
@@ -230,14 +296,24 @@ actor NodeProxy {
         case .running:
             isRunning = true
             await certificates.announce(.now)
-        case .unused: await certificates.announce(parts.caddy() == nil ? nil : .soon)
+        case .unused: await certificates.announce(parts.caddyPath() == nil ? nil : .soon)
         }
         await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
         if isRunning { await certificates.order(port: UInt16(clamping: settings.httpsPort)) }
     }
 
-    /// Tries again what failed.
-    func retryOrders() async {
+    /// Retries everything that failed, and reloads the configuration even if it has not changed.
+    ///
+    /// - Throws: ``DiskError``. Caddy then keeps its previous configuration.
+    func reload() async throws {
+        backoff = CaddyBackoff()
+        await checkAgain()
+        await keepRunning()
+        await loadIfNew(always: true)
+        if case .failed(let reason) = status {
+            throw DiskError(.failedPrecondition, "the proxy is not running: \(reason)")
+        }
+        if let refused { throw DiskError(.failedPrecondition, refused.reason) }
         await certificates.retry()
         await orderCertificates()
     }
@@ -271,7 +347,7 @@ actor NodeProxy {
         return (try? await admin.requests()) ?? [:]
     }
 
-    private var admin: CaddyAdmin { CaddyAdmin(path: "\(parts.stateDirectory)/admin.sock") }
+    private var admin: CaddyAdmin { CaddyAdmin(path: parts.adminSocket) }
 
     // MARK: Processes
 
@@ -288,7 +364,7 @@ actor NodeProxy {
         }
         let count = silence?.caddy == caddy ? (silence?.count ?? 0) + 1 : 1
         silence = (caddy, count)
-        let hasSocket = access("\(parts.stateDirectory)/admin.sock", F_OK) == 0
+        let hasSocket = access(parts.adminSocket, F_OK) == 0
         if count == Self.maximumSilence {
             logger.error("caddy does not respond; ending it", metadata: ["pid": "\(caddy.pid)"])
             caddy.signal(SIGTERM)
@@ -297,81 +373,115 @@ actor NodeProxy {
         }
     }
 
-    /// Starts what does not run; ends both when no app needs them.
+    /// How long Caddy may take to start, or to finish its requests and exit.
+    private static let processLimit = Duration.seconds(20)
+
+    /// Starts the proxy's processes if they are not running, and stops them when no app needs them.
     private func keepRunning() async {
         guard !isStarting else { return }
         guard !routes.routes.isEmpty else {
             if !isStopped { parts.stop() }
             (isStopped, files, loaded, refused, status) = (true, ProxyFiles(parts: parts), nil, nil, .unused)
+            backoff = CaddyBackoff()
             return
         }
         isStopped = false
+        isStarting = true
+        defer { isStarting = false }
         parts.retireOutdatedNames()
-        let (names, caddy) = (parts.running(.names), parts.running(.caddy))
-        if names != nil, let caddy {
-            if status != .running(pid: caddy.pid) { await adopt(caddy) }
-            // Caddy responds with 503 while it has no nameserver, and its former configuration may have another port.
+        if let caddy = parts.running(.caddy) {
+            if let version = try? await installedCaddy().version, version != parts.startedVersion {
+                await stop(caddy, reason: "it is restarting with caddy \(version)")
+            }
+        } else if case .running = status {
+            fail(exitReason)
+        }
+        if case .running = status, parts.running(.names) != nil {
+            backoff.running(now: .now)
+            // Caddy answers 503 without a nameserver, and its previous configuration may use the previous one's port.
             if let former = parts.running(.formerNames), (try? hasConfiguration()) == true { former.signal(SIGTERM) }
             return
         }
-        guard ContinuousClock.now >= nextStart else { return }
-        isStarting = true
-        defer { isStarting = false }
+        guard backoff.allowsStart(now: .now) else { return }
         do {
-            try await start(hasNames: names != nil, hasCaddy: caddy != nil)
+            try await start()
         } catch {
             fail(Cause(of: error).message)
         }
     }
 
-    /// Caddy runs: from an earlier daemon, or since a moment ago.
-    private func adopt(_ caddy: DetachedProcess) async {
-        let isCurrent = (try? hasConfiguration()) ?? true
-        status = .running(pid: caddy.pid)
-        delay = Self.delays.first
-        logger.info("the proxy runs", metadata: ["pid": "\(caddy.pid)"])
-        // Other nodes may wait for its authority.
-        await shareCertificates()
-        // Unknown routes of an earlier daemon: their files stay until it has ours.
-        loaded = isCurrent ? checked.apps(routes) : .init()
-        if !isCurrent { await loadIfNew(always: true) }
+    private var exitReason: String {
+        let error = CaddyProgram.errorMessage(in: parts.output(of: .caddy))
+        return error.isEmpty ? "caddy exited" : "caddy exited: \(error)"
     }
 
-    /// Whether Caddy has the configuration that it should have.
-    private func hasConfiguration() throws -> Bool {
-        try configuration().text == ProcFile.read(parts.configurationFile)
-    }
-
-    private func start(hasNames: Bool, hasCaddy: Bool) async throws {
-        let caddy = try requiredCaddy()
-        try await caddy.checkVersion()
+    private func start() async throws {
         try parts.prepare()
-        // It finds what the other nodes have, and what they order.
-        if !hasCaddy { await certificates.prepare() }
-        await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
-        let configuration = try configuration()
-        if !hasNames { try await parts.startNames() }
-        if hasCaddy {
-            if let process = parts.running(.caddy), status != .running(pid: process.pid) { await adopt(process) }
-            return
+        let isNew = parts.running(.caddy) == nil
+        if isNew {
+            let caddy = try await installedCaddy()
+            try checkPorts()
+            // Fetch the other nodes' certificates and orders first.
+            await certificates.prepare()
+            await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
+            // A file that the settings refer to may have changed since they were last validated.
+            await checkAgain()
+            if parts.running(.names) == nil { try await parts.startNames() }
+            try parts.startCaddy(caddy, configuration: configuration(version: caddy.version, ports: parts.ports()))
+        } else {
+            await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
+            if parts.running(.names) == nil { try await parts.startNames() }
         }
+        let end = ContinuousClock.now + Self.processLimit
+        while let process = parts.running(.caddy) {
+            // A Caddy that an earlier daemon started may still listen on other ports.
+            if await admin.isConfigured(), !isNew || acceptsConnections { return await adopt(process) }
+            guard ContinuousClock.now < end else {
+                process.signal(SIGKILL)
+                throw DiskError(.unavailable, "caddy did not start within \(GoDuration.format(Self.processLimit))")
+            }
+            try await Task.sleep(for: .milliseconds(25))
+        }
+        throw DiskError(.unavailable, exitReason)
+    }
+
+    private func checkPorts() throws {
         for (port, flag) in [(settings.httpPort, "--proxy-http-port"), (settings.httpsPort, "--proxy-https-port")] {
             guard let holder = PortHolder.ofTCP(port: port) else { continue }
-            throw DiskError(
-                .failedPrecondition,
-                "port \(port) is taken by \(holder); stop it, or set another \(flag)"
-            )
+            throw DiskError(.failedPrecondition, "port \(port) is taken by \(holder); stop it, or set another \(flag)")
         }
-        try Disk.replace(parts.configurationFile, with: configuration.text, mode: 0o600)
-        try parts.start(.caddy, program: caddy.path, ["run", "--config", parts.configurationFile])
-        // One that cannot start ends in its first moments.
-        for _ in 0..<20 {
-            try await Task.sleep(for: .milliseconds(50))
-            guard let process = parts.running(.caddy) else {
-                throw DiskError(.unavailable, "caddy ended at once: \(parts.lastWords(.caddy))")
-            }
-            guard access("\(parts.stateDirectory)/admin.sock", F_OK) != 0 else { return await adopt(process) }
+    }
+
+    private var acceptsConnections: Bool {
+        [settings.httpPort, settings.httpsPort].allSatisfy { LoopbackSocket.send([], toPort: UInt16(clamping: $0)) }
+    }
+
+    /// Records that Caddy is serving, whether this daemon or an earlier one started it.
+    private func adopt(_ caddy: DetachedProcess) async {
+        guard status != .running(pid: caddy.pid) else { return }
+        let isCurrent = (try? hasConfiguration()) ?? false
+        status = .running(pid: caddy.pid)
+        backoff.running(now: .now)
+        // If its routes are unknown, their files stay until it has loaded ours.
+        loaded = isCurrent ? checked.apps : .init()
+        refused = nil
+        logger.info("the proxy runs", metadata: ["pid": "\(caddy.pid)"])
+        if !isCurrent { await loadIfNew(always: true) }
+        // Other nodes may be waiting for its CA.
+        await shareCertificates()
+    }
+
+    /// Stops Caddy so that ``keepRunning()`` starts it again. This does not count as a failure.
+    private func stop(_ caddy: DetachedProcess, reason: String) async {
+        logger.info("stopping the proxy", metadata: ["reason": "\(reason)"])
+        status = .failed(reason)
+        loaded = nil
+        caddy.signal(SIGTERM)
+        let end = ContinuousClock.now + Self.processLimit
+        while caddy.isRunning, ContinuousClock.now < end {
+            guard (try? await Task.sleep(for: .milliseconds(25))) != nil else { return }
         }
+        caddy.signal(SIGKILL)
     }
 
     private func fail(_ reason: String) {
@@ -379,73 +489,71 @@ actor NodeProxy {
             logger.error("the proxy does not run; retrying", metadata: ["reason": "\(reason)"])
         }
         status = .failed(reason)
-        nextStart = .now + delay
-        delay = min(delay * 2, Self.delays.longest)
-    }
-
-    /// What Caddy should have.
-    func configuration() throws -> CaddyConfiguration {
-        CaddyConfiguration(
-            httpPort: settings.httpPort,
-            httpsPort: settings.httpsPort,
-            ports: try parts.ports(),
-            stateDirectory: parts.stateDirectory,
-            dataDirectory: parts.dataDirectory,
-            authority: settings.authority,
-            apps: checked.apps(routes)
-        )
+        loaded = nil
+        backoff.failed(reason, now: .now)
     }
 
     // MARK: Caddy's configuration
 
-    /// Has Caddy apply the present configuration, also if it has it already.
-    ///
-    /// - Throws: ``DiskError``: the configuration before stays.
-    func load() async throws {
-        try await turn.withUncancelledLock(0) { try await self.loadInTurn() }
+    /// The configuration that Caddy should have.
+    func configuration() async throws -> CaddyConfiguration {
+        let version = try await installedCaddy().version
+        try parts.prepare()
+        return configuration(version: version, ports: try parts.ports())
     }
 
-    /// - Parameter always: also if it seems to have it.
+    private func configuration(version: CaddyVersion, ports: CaddyConfiguration.Ports) -> CaddyConfiguration {
+        CaddyConfiguration(
+            version: version,
+            httpPort: settings.httpPort,
+            httpsPort: settings.httpsPort,
+            ports: ports,
+            trustedProxies: settings.trustedProxies,
+            authority: settings.authority,
+            apps: checked.apps
+        )
+    }
+
+    /// Whether Caddy has the configuration that it should have.
+    private func hasConfiguration() throws -> Bool {
+        guard let version = parts.startedVersion else { return false }
+        return try configuration(version: version, ports: parts.ports()).text == ProcFile.read(parts.configurationFile)
+    }
+
+    /// - Parameter always: reloads even if the apps' settings have not changed.
     private func loadIfNew(always: Bool = false) async {
         await turn.withUncancelledLock(0) {
-            let wanted = self.checked.apps(self.routes)
-            if let refused = self.refused, refused.apps == wanted, refused.next > .now { return }
-            // Caddy may have refused something else than what apps have in it, such as the ports after an upgrade.
+            let wanted = self.checked.apps
+            if !always, let refused = self.refused, refused.apps == wanted, refused.next > .now { return }
+            // Caddy may have rejected something other than the apps' settings, such as new ports.
             let isBehind = self.refused != nil && (try? self.hasConfiguration()) != true
             guard always || isBehind || self.loaded != wanted else {
                 self.refused = nil
                 return
             }
             do {
-                try await self.loadInTurn()
+                try await self.load()
             } catch {
                 let reason = Cause(of: error).message
                 if self.refused?.reason != reason {
-                    self.logger.error("the proxy keeps its former configuration", metadata: ["reason": "\(reason)"])
+                    self.logger.error("the proxy keeps its previous configuration", metadata: ["reason": "\(reason)"])
                 }
                 self.refused = (wanted, reason, .now + Self.refusalPause)
+                // The next pass finds out whether an app is at fault, and leaves it out.
+                self.checked.invalidate()
             }
+            // Removes the files that only the previous configuration needed, or closes the hosts that are now unprotected.
+            await self.updates.withUncancelledLock(0) { _ = self.write(self.routes) }
         }
     }
 
-    private func loadInTurn() async throws {
-        guard case .running = status, let caddy = parts.caddy() else { return }
-        let wanted = checked.apps(routes)
-        let new = parts.configurationFile + ".next"
-        try Disk.replace(new, with: try configuration().text, mode: 0o600)
-        let address = "unix/\(parts.stateDirectory)/admin.sock"
-        // By force: a renewed certificate does not change the configuration's text.
-        switch try await caddy.run(["reload", "--force", "--config", new, "--address", address]) {
-        case .ended(.exited(0), _, _):
-            rename(new, parts.configurationFile)
-            (loaded, refused) = (wanted, nil)
-            // Files that only the former configuration needed.
-            _ = write(routes)
-        case .ended(_, _, let errors):
-            let reason = CaddyProgram.reason(errors)
-            throw DiskError(.failedPrecondition, "the proxy refuses its configuration: \(reason)")
-        case .failed(let reason): throw DiskError(.internalError, "cannot configure the proxy: caddy \(reason)")
-        case .timedOut: throw DiskError(.unavailable, "cannot configure the proxy: caddy does not respond")
-        }
+    private func load() async throws {
+        guard case .running = status, let version = parts.startedVersion else { return }
+        let caddy = try await installedCaddy()
+        let configuration = configuration(version: version, ports: try parts.ports())
+        try await caddy.load(configuration)
+        loaded = configuration.apps
+        refused = nil
+        try Disk.replace(parts.configurationFile, with: configuration.text, mode: 0o600)
     }
 }

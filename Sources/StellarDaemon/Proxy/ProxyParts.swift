@@ -12,7 +12,7 @@ struct ProxyParts: Sendable {
     /// The path of `stellar`, which is also the nameserver.
     var ownProgram: String
 
-    private static let searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+    static let searchPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
     /// A process of the proxy.
     enum Part: String, Sendable, CaseIterable {
@@ -21,21 +21,27 @@ struct ProxyParts: Sendable {
         case names, caddy
     }
 
+    var user: CaddyUser { CaddyUser(dataDirectory: dataDirectory, stateDirectory: stateDirectory) }
+
     func prepare() throws {
-        for folder in ["\(stateDirectory)/hosts", "\(stateDirectory)/tls"] { try Disk.makeDirectory(folder) }
-        // Keys of certificates are in it.
-        try Disk.makeDirectory(storage.directory, mode: 0o700)
+        try user.prepare()
+        try Disk.makeDirectory(table.directory)
     }
 
+    var adminSocket: String { "\(stateDirectory)/admin/admin.sock" }
+    var logDirectory: String { "\(dataDirectory)/logs" }
     var table: ProxyTable { ProxyTable(directory: "\(stateDirectory)/hosts") }
     var storage: CaddyStorage { CaddyStorage(directory: "\(dataDirectory)/storage") }
 
-    /// Caddy, if it is installed.
-    func caddy() -> CaddyProgram? {
-        let folders = getenv("PATH").map { String(cString: $0) } ?? Self.searchPath
-        return ProgramSearch.path(of: "caddy", in: folders).map { CaddyProgram(path: $0, directory: dataDirectory) }
+    /// The path of the `caddy` binary, if it is installed.
+    func caddyPath() -> String? {
+        ProgramSearch.path(of: "caddy", in: getenv("PATH").map { String(cString: $0) } ?? Self.searchPath)
     }
 
+    /// The version of the Caddy that was started last. It differs from the installed one after a package upgrade.
+    var startedVersion: CaddyVersion? { ProcFile.read(versionFile).flatMap { CaddyVersion($0) } }
+
+    private var versionFile: String { "\(stateDirectory)/caddy.version" }
     private func file(of part: Part) -> String { "\(stateDirectory)/\(part.rawValue).pid" }
     var configurationFile: String { "\(stateDirectory)/caddy.json" }
     private var portsFile: String { "\(stateDirectory)/ports" }
@@ -72,7 +78,9 @@ struct ProxyParts: Sendable {
     func startNames() async throws {
         try start(.names, program: ownProgram, try namesArguments())
         let end = ContinuousClock.now + Self.namesLimit
-        while lastWords(.names) != ProxyNamesProcess.ready, running(.names) != nil, ContinuousClock.now < end {
+        while !output(of: .names).contains(ProxyNamesProcess.ready.utf8), running(.names) != nil,
+            ContinuousClock.now < end
+        {
             try await Task.sleep(for: Self.namesInterval)
         }
         // Some versions do not share their port.
@@ -86,15 +94,29 @@ struct ProxyParts: Sendable {
     private static let namesLimit = Duration.seconds(5)
     private static let namesInterval = Duration.milliseconds(5)
 
+    /// Starts Caddy as its own user.
+    ///
     /// - Throws: `DetachedProcess.Failure`, ``DiskError``.
-    func start(_ part: Part, program: String, _ arguments: [String]) throws {
-        var environment = ["PATH": Self.searchPath, "HOME": dataDirectory, "XDG_DATA_HOME": dataDirectory]
-        // Caddy keeps little and allocates much for each request. With Go's default of 100 it collects garbage all the time.
+    func startCaddy(_ caddy: CaddyProgram, configuration: CaddyConfiguration) throws {
+        try Disk.replace(configurationFile, with: configuration.text, mode: 0o600)
+        try Disk.replace(versionFile, with: "\(caddy.version)\n")
+        var environment = user.environment
+        // Caddy has a small heap and allocates a lot for each request. With Go's default of 100 it collects garbage all the time.
         environment["GOGC"] = getenv("GOGC").map { String(cString: $0) } ?? "200"
-        let log = "\(dataDirectory)/\(part.rawValue).out"
-        // It is there to say why a start failed.
+        let arguments = user.shellArguments(running: [caddy.path, "run", "--config", "-"])
+        try start(.caddy, program: "/bin/sh", arguments, environment: environment, input: configurationFile)
+    }
+
+    private func start(
+        _ part: Part,
+        program: String,
+        _ arguments: [String],
+        environment: [String: String] = [:],
+        input: String = "/dev/null"
+    ) throws {
+        let log = outputFile(of: part)
         unlink(log)
-        let process = try DetachedProcess.start(program, arguments, environment: environment, log: log)
+        let process = try DetachedProcess.start(program, arguments, environment: environment, input: input, log: log)
         try Disk.replace(file(of: part), with: process.description)
     }
 
@@ -105,14 +127,13 @@ struct ProxyParts: Sendable {
             unlink(file(of: part))
         }
         for folder in ["hosts", "tls"] { try? Disk.removeDirectory("\(stateDirectory)/\(folder)") }
-        for file in [configurationFile, configurationFile + ".next", portsFile] { unlink(file) }
+        for file in [configurationFile, versionFile, portsFile, adminSocket] { unlink(file) }
     }
 
-    /// What a part printed last.
-    func lastWords(_ part: Part) -> String {
-        let bytes = (try? Disk.tail("\(dataDirectory)/\(part.rawValue).out", bytes: 4096)) ?? []
-        return String(decoding: bytes, as: UTF8.self).split(separator: "\n").last.map(String.init) ?? ""
-    }
+    private func outputFile(of part: Part) -> String { "\(dataDirectory)/\(part.rawValue).out" }
+
+    /// The end of a process's standard output and error since its last start.
+    func output(of part: Part) -> [UInt8] { (try? Disk.tail(outputFile(of: part), bytes: 64 << 10)) ?? [] }
 
     /// The ports that the parts use among themselves: those of before, so that a part finds the other after one was restarted.
     func ports() throws -> CaddyConfiguration.Ports {

@@ -27,6 +27,7 @@ extension VolumeCreateRequest: AppRequest {}
 extension VolumeDeleteRequest: AppRequest {}
 extension ApplicationHistoryRequest: AppRequest { var names: [String] { [name] } }
 extension ApplicationWhyRequest: AppRequest { var names: [String] { [name] } }
+extension ProxyLogsRequest: AppRequest { var names: [String] { app.isEmpty ? [] : [app] } }
 extension EventsSubscribeRequest: AppRequest { var names: [String] { [] } }
 
 extension ApplicationPlanRequest: AppRequest {

@@ -8,6 +8,7 @@ import SwiftProtobuf
 struct ApplicationService: Sendable {
     var apps: AppCoordinator
     var view: AppsView
+    var proxy: ProxyService
     /// What does not work on this node at the moment.
     var problems: @Sendable () async -> [String] = { [] }
     var permissions = Permissions()
@@ -61,7 +62,7 @@ struct ApplicationService: Sendable {
                 let note: @Sendable (String) async throws -> Void = { text in
                     try await writer.send(.with { ($0.node, $0.message) = (apps.own.id, text) })
                 }
-                try await respond(writer, to: call, warnsOfProblems: true) {
+                try await respond(writer, to: call, warnsOfProblems: true, deploying: request.name) {
                     try await create(request, by: call.caller, note: note, $0)
                 }
                 bus.announce(app: request.name, "create")
@@ -106,7 +107,7 @@ struct ApplicationService: Sendable {
             },
             .serverStreaming(StellarMethods.Application.rollbackStream) {
                 (request: ApplicationRollbackRequest, writer, call) in
-                try await respond(writer, to: call) {
+                try await respond(writer, to: call, deploying: request.name) {
                     let version = try await apps.version(request.version, of: request.name)
                     try check(version.app, by: call.caller)
                     try await apps.rollback(request.name, to: version.id, $0)
@@ -170,17 +171,24 @@ struct ApplicationService: Sendable {
         _ writer: RPCResponseWriter<ApplicationCreateProgress>,
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,
+        deploying app: String? = nil,
         _ command: @escaping @Sendable (@escaping AppCoordinator.Progress) async throws -> Void
     ) async throws {
         let node = apps.own.id
+        let before = apps.book.current.apps.values
         try await permissions.acting(for: call) {
             try await ProgressRelay.run(command) { try await writer.send($0.message(own: node)) }
         }
-        // It runs, and perhaps not as well as it looks: without a nameserver nobody finds it by name.
-        for problem in warnsOfProblems ? await problems() : [] {
+        // The replicas run, but clients may be unable to reach them.
+        var warnings = warnsOfProblems ? await problems().map { "\(node): \($0)" } : []
+        if let app {
+            let after = ProxyRoutes(apps.book.current.apps.values)
+            warnings += await proxy.warnings(afterDeploying: app, from: ProxyRoutes(before), to: after)
+        }
+        for warning in warnings {
             var message = ApplicationCreateProgress()
             message.node = node
-            message.message = "warning: \(node): \(problem)"
+            message.message = "warning: \(warning)"
             try await writer.send(message)
         }
     }

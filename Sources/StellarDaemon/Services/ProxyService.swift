@@ -2,11 +2,20 @@ import StellarAPI
 import StellarCore
 import StellarNet
 import StellarRPC
+import StellarRPCProtobuf
 import SwiftProtobuf
 
 /// `stellar.services.proxy.v1.Proxy`: this node's proxy.
 struct ProxyService: Sendable {
+    /// How long a deploy waits for a node's proxy to apply it.
+    private static let applyLimit = Duration.seconds(5)
+    private static let maximumLogEntries = 10_000
+    /// Keeps each message well below the size limit of a call.
+    private static let entriesPerMessage = 100
+    private static let logInterval = Duration.milliseconds(200)
+
     var proxy: NodeProxy
+    var cluster: ClusterOperations
 
     var service: RPCService {
         RPCService(
@@ -18,9 +27,7 @@ struct ProxyService: Sendable {
                     return response
                 },
                 .unary(StellarMethods.Proxy.reload) { (_: ProxyReloadRequest, _) in
-                    await proxy.update()
-                    try await proxy.load()
-                    await proxy.retryOrders()
+                    try await proxy.reload()
                 },
                 .unary(StellarMethods.Proxy.backends) { (_: ProxyBackendRequest, _) in
                     var response = ProxyBackendResponse()
@@ -28,9 +35,8 @@ struct ProxyService: Sendable {
                     return response
                 },
                 .unary(StellarMethods.Proxy.config) { (_: ProxyConfigRequest, _) in
-                    var configuration = try await proxy.configuration()
-                    configuration.authority = configuration.authority.withoutKey
-                    return ProxyConfigResponse.with { $0.json = configuration.text }
+                    let configuration = try await proxy.configuration()
+                    return ProxyConfigResponse.with { $0.json = configuration.redacted.text }
                 },
                 .unary(StellarMethods.Proxy.certificates) { (_: ProxyCertificatesRequest, _) in
                     let certificates = await proxy.listCertificates()
@@ -39,9 +45,75 @@ struct ProxyService: Sendable {
                 .unary(StellarMethods.Proxy.setCertificate) { (request: ProxySetCertificateRequest, _) in
                     try await proxy.setCertificate(request.hasPem ? request.pem : nil, for: request.host.lowercased())
                 },
-                .unary(StellarMethods.Proxy.status) { (_: ProxyStatusRequest, _) in await status() },
+                .unary(StellarMethods.Proxy.status) { (request: ProxyStatusRequest, _) in
+                    try await status(app: request.app.isEmpty ? nil : request.app)
+                },
+                .serverStreaming(StellarMethods.Proxy.logs) {
+                    (request: ProxyLogsRequest, writer: RPCResponseWriter<ProxyLogsResponse>, _) in
+                    try await sendLogs(request, to: writer)
+                },
             ]
         )
+    }
+
+    /// Asks the proxies of all reachable nodes about an app that was just deployed.
+    ///
+    /// - Parameters:
+    ///   - old: the routes of all apps before the deploy.
+    ///   - new: the routes after it.
+    /// - Returns: a line for each problem, starting with the nodes that have it.
+    func warnings(afterDeploying app: String, from old: ProxyRoutes, to new: ProxyRoutes) async -> [String] {
+        let isServed = new.apps.contains(app)
+        let reloads = !old.routes.isEmpty && !new.routes.isEmpty && !old.hasSameSettings(as: new)
+        guard isServed || reloads else { return [] }
+        let others = await cluster.nodes().filter(\.isReachable)
+        async let remote = cluster.clients.call(others, limit: Self.applyLimit + .seconds(1)) {
+            try await $0.proxy.status(app: app)
+        }
+        var statuses = [cluster.own.id: try? await status(app: app)].compactMapValues { $0 }
+        for (node, result) in await remote { statuses[node.id] = try? result.get() }
+        var nodes: [String: [String]] = [:]
+        for (node, status) in statuses {
+            if isServed, !status.reason.isEmpty {
+                let prefix = status.proxyState == .failed ? "the proxy is not running: " : ""
+                nodes[prefix + status.reason, default: []].append(node)
+            }
+            if reloads, let version = CaddyVersion(status.caddyVersion), !version.keepsWebsocketsOnReload {
+                let text = "caddy \(version) closed the websockets of all apps to load the new proxy settings"
+                nodes["\(text); caddy 2.7 and later keep them open", default: []].append(node)
+            }
+        }
+        return nodes.map { "\($0.value.sorted().joined(separator: ", ")): \($0.key)" }.sorted()
+    }
+
+    private func sendLogs(_ request: ProxyLogsRequest, to writer: RPCResponseWriter<ProxyLogsResponse>) async throws {
+        guard request.last <= Self.maximumLogEntries else {
+            throw RPCError(.invalidArgument, "cannot show more than \(Self.maximumLogEntries) past requests")
+        }
+        if !request.app.isEmpty, await !proxy.routes.apps.contains(request.app) {
+            throw RPCError(
+                .notFound,
+                "the proxy serves no app named \"\(request.app.prefix(64))\"; list its apps with: sctl proxy status"
+            )
+        }
+        var log = AccessLog(directory: proxy.parts.logDirectory)
+        var limit = Int(request.last)
+        while true {
+            let routes = await proxy.routes
+            var entries: [ProxyLogEntry] = []
+            for line in log.readNewLines().reversed() {
+                guard entries.count < limit else { break }
+                guard let entry = AccessLog.entry(from: line) else { continue }
+                if request.app.isEmpty || routes.app(serving: entry.host) == request.app { entries.append(entry) }
+            }
+            entries.reverse()
+            for start in stride(from: 0, to: entries.count, by: Self.entriesPerMessage) {
+                try await writer.send(.with { $0.entries = Array(entries[start...].prefix(Self.entriesPerMessage)) })
+            }
+            guard request.follow else { return }
+            limit = .max
+            try await Task.sleep(for: Self.logInterval)
+        }
     }
 
     private func backends() async -> [ProxyBackend] {
@@ -71,11 +143,14 @@ struct ProxyService: Sendable {
         }
     }
 
-    private func status() async -> ProxyStatusResponse {
+    private func status(app: String?) async throws -> ProxyStatusResponse {
+        if app != nil { try await proxy.waitUntilCurrent(limit: Self.applyLimit) }
         let (state, routes, settings) = (await proxy.status, await proxy.routes.routes, proxy.settings)
-        let problem = await proxy.problem
+        let problems = await proxy.problems(affecting: app)
+        let version = await proxy.version
         return .with { response in
-            response.reason = problem ?? ""
+            response.reason = problems.joined(separator: "; ")
+            response.caddyVersion = version?.description ?? ""
             switch state {
             case .unused: response.state = ProxyState.unused.rawValue
             case .running(let pid): (response.state, response.pid) = (ProxyState.running.rawValue, pid)

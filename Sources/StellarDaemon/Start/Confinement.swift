@@ -12,7 +12,7 @@ enum Confinement {
         .chown, .dacOverride, .fowner, .kill,  // folders for containers, and the proxy
         .fsetid, .setfcap, .mknod,  // everything that files in volumes may have
         .netAdmin, .netRaw, .sysAdmin,  // interfaces, iptables, network namespaces
-        .setgid, .setuid,  // the maps of user namespaces
+        .setgid, .setuid,  // the maps of user namespaces, and Caddy's user
         .netBindService,  // names on port 53, the proxy on 80 and 443
         .sysPtrace,  // the name of the program that has a port, in /proc; the socket of wireguard-go
     ]
@@ -41,6 +41,8 @@ enum Confinement {
         // The memory of the daemon, of Caddy and of credential helpers has keys.
         var none = rlimit()
         setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &none)
+        // `DirectoryOwner` changes only the user and the primary group.
+        setgroups(0, nil)
         setenv(mark, "1", 1)
         var arguments = CommandLine.arguments.map { strdup($0) as UnsafeMutablePointer<CChar>? } + [nil]
         let refused = SystemCallBan.install(bannedCalls)

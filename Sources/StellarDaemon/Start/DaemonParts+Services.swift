@@ -35,10 +35,12 @@ extension DaemonParts {
                 bus: bus
             ).service,
             EventsService(bus: bus, events: logs(.events)).service,
-            ProxyService(proxy: drain.proxy).service, SchedulerService().service,
+            proxyService.service, SchedulerService().service,
             DatastoreService(store: disk.store, allowsForeignRecords: allowsForeign).service,
         ]
     }
+
+    private var proxyService: ProxyService { ProxyService(proxy: drain.proxy, cluster: operations) }
 
     /// Apps, and what people do inside of their replicas.
     private var appServices: [RPCService] {
@@ -53,6 +55,7 @@ extension DaemonParts {
             ApplicationService(
                 apps: apps,
                 view: AppsView(reconciler: runtime.reconciler, nodes: { [operations] in await operations.nodes() }),
+                proxy: proxyService,
                 problems: { await problems.current(.containers) },
                 permissions: control.permissions,
                 bus: bus

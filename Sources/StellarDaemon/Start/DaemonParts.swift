@@ -113,6 +113,7 @@ struct DaemonParts: Sendable {
             .init(
                 httpPort: configuration.proxyHTTPPort,
                 httpsPort: configuration.proxyHTTPSPort,
+                trustedProxies: configuration.proxyTrustedRanges,
                 authority: ACMEAuthority(
                     directory: configuration.proxyACMEDirectory,
                     roots: configuration.proxyACMERoots,
@@ -133,7 +134,7 @@ struct DaemonParts: Sendable {
             ),
             logger: context.logger("proxy")
         )
-        context.problems.register(.node) { [await proxy.problem].compactMap { $0 } }
+        context.problems.register(.node) { await proxy.problems() }
         return proxy
     }
 }

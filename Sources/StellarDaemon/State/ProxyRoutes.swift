@@ -44,6 +44,8 @@ struct ProxyRoutes: Sendable, Hashable {
     private(set) var routes: [Place: Route] = [:]
     /// The app of each host.
     private(set) var holders: [String: String] = [:]
+    /// The apps that have a route, oldest first.
+    private(set) var apps: [String] = []
     private var sources: [Place: [Source]] = [:]
     /// By `app.service`.
     private var places: [String: Set<Place>] = [:]
@@ -67,6 +69,7 @@ struct ProxyRoutes: Sendable, Hashable {
                         continue
                     }
                     holders[host] = app
+                    if self.apps.last != app { self.apps.append(app) }
                     let options = endpoint.http ?? .init()
                     let place = Place(host: host, path: options.path)
                     routes[place, default: Route(app: app, services: [], options: options)].services.append(id)
@@ -102,10 +105,23 @@ struct ProxyRoutes: Sendable, Hashable {
         for place in Set(services.flatMap { places[$0] ?? [] }) {
             setBackends(of: place, replicas(routes[place]?.services ?? []))
             files[ProxyTable.file(ofRoute: place.key)] = routes[place]?.backends
-            if place.path.isEmpty { files[place.host] = routes[place]?.backends }
+            if place.path.isEmpty, routes[place]?.options.restrictsAccess == false {
+                files[place.host] = routes[place]?.backends
+            }
         }
         return files
     }
+
+    /// The routes of one app.
+    func only(app: String) -> ProxyRoutes {
+        var result = self
+        result.routes = routes.filter { $0.value.app == app }
+        result.apps = apps.filter { $0 == app }
+        return result
+    }
+
+    /// The app that serves a host name, directly or through a wildcard.
+    func app(serving host: String) -> String? { holders[host] ?? holders["*" + host.drop { $0 != "." }] }
 
     /// Hosts with `"tls": true` get the certificates that people added, also those of a wildcard, instead of ordered ones.
     ///
@@ -152,15 +168,18 @@ struct ProxyRoutes: Sendable, Hashable {
 // MARK: For the proxy
 
 extension ProxyRoutes {
-    /// The routes that the proxy's configuration has to name, in the order in which it compares them with a request: those with
-    /// settings of their own, and hosts that such a wildcard would take otherwise. All others need no configuration.
+    /// The routes that must appear in Caddy's configuration, in matching order: all routes of hosts with custom settings, and of hosts
+    /// that a wildcard with custom settings would match otherwise.
     var listed: [(place: Place, options: Endpoint.HTTP)] {
-        let special = routes.filter { $0.value.options.needsRoute }
-        let wildcards = Set(special.keys.filter(\.isWildcard).map { $0.host.dropFirst() })
-        return routes.filter { place, route in
-            let isBelow = !place.isWildcard && wildcards.contains(place.host.drop { $0 != "." })
-            return route.options.needsRoute || isBelow
+        let custom = Set(routes.filter { $0.value.options.needsRoute }.keys.map(\.host))
+        return routes.filter { place, _ in
+            custom.contains(place.host) || custom.contains("*" + place.host.drop { $0 != "." })
         }.sorted { $0.key < $1.key }.map { ($0.key, $0.value.options) }
+    }
+
+    /// Whether Caddy can serve both with the same configuration, without a reload.
+    func hasSameSettings(as other: ProxyRoutes) -> Bool {
+        certificates == other.certificates && listed.elementsEqual(other.listed) { $0 == $1 }
     }
 
     /// Where the certificates of hosts are from, if not from a public authority.
@@ -186,8 +205,7 @@ extension ProxyRoutes {
     /// A host with a password or with directives has no file of the first kind, so that nobody gets past them.
     var files: [String: [ProxyTarget]] {
         var files: [String: [ProxyTarget]] = [:]
-        for (place, route) in routes
-        where place.path.isEmpty && route.options.users.isEmpty && route.options.directives.isEmpty {
+        for (place, route) in routes where place.path.isEmpty && !route.options.restrictsAccess {
             files[place.host] = route.backends
         }
         for (place, _) in listed { files[ProxyTable.file(ofRoute: place.key)] = routes[place]?.backends }
@@ -208,6 +226,9 @@ extension Endpoint.HTTP {
         (other.tls, other.certificate) = (false, .automatic)
         return other != Endpoint.HTTP()
     }
+
+    /// Whether the settings can deny a request. Directives count, because they may contain authentication.
+    var restrictsAccess: Bool { !users.isEmpty || !directives.isEmpty }
 
     /// ``limits`` as a number of bytes: `10MB`.
     var maximumBodyBytes: UInt64? { limits.isEmpty ? nil : try? HumanSize.parse(limits) }

@@ -68,6 +68,11 @@ package enum ProxyNames {
         isTLS ? "\(key).tls.path" : "\(key).path"
     }
 
+    /// The name whose only SRV record is one replica.
+    ///
+    /// - Parameter target: the target of an earlier SRV record, such as `172-16-0-2.address.`.
+    package static func name(ofTarget target: String, port: String) -> String { "\(port).\(target)" }
+
     /// - Parameters:
     ///   - challenge: what answers for a host and a token.
     ///   - table: the replicas of a file's name; empty if none runs, nil if no app has it.
@@ -95,6 +100,9 @@ package enum ProxyNames {
                 return builder.finished(.noSuchName)
             }
             builder.answer(DNSRecordData(.a, address.octets))
+        case ("address", .srv) where labels.count == 3:
+            guard let target = ProxyTarget(dialed: "\(labels[1]).:\(labels[0])") else { break }
+            answer([target], in: &builder)
         // Only the configuration names routes, never a client.
         case ("route", .srv) where labels.count > 2, ("path", .srv):
             let isChallenge = labels[labels.count - 2] == "challenge"
@@ -114,20 +122,25 @@ package enum ProxyNames {
             // Without an answer, the proxy itself responds with 503.
             let isPage = backends == [pages.unavailable] || backends == [pages.unknown]
             if kind == "path", labels.count == 3, isPage { break }
-            // Each request of many asks again, and gets others of them.
-            let first = Int(query.header.id) % backends.count
-            for backend in (backends[first...] + backends[..<first]).prefix(maximumRecords) {
-                let target = "\(backend.address)".replacing(".", with: "-")
-                guard let name = DNSName("\(target).address") else { continue }
-                var writer = DNSWriter(capacity: 32)
-                for number in [0, 1, backend.port] { writer.append(number) }
-                writer.append(name.wire)
-                builder.answer(DNSRecordData(.srv, writer.bytes))
-            }
+            // If they do not all fit, each query gets a different part of the list.
+            let first = backends.count > maximumRecords ? Int(query.header.id) % backends.count : 0
+            answer((backends[first...] + backends[..<first]).prefix(maximumRecords), in: &builder)
         // An address has no AAAA record.
         case ("address", _), ("route", _), ("path", _): break
         default: return builder.finished(.noSuchName)
         }
         return builder.finished()
+    }
+
+    /// Adds an SRV record for each target. The priorities differ, because Go's resolver shuffles records of equal priority
+    /// (RFC 2782), and round robin needs a stable order.
+    private static func answer(_ targets: some Sequence<ProxyTarget>, in builder: inout DNSResponseBuilder) {
+        for (priority, target) in targets.enumerated() {
+            guard let name = DNSName("\(target.address)".replacing(".", with: "-") + ".address") else { continue }
+            var writer = DNSWriter(capacity: 32)
+            for number in [UInt16(priority), 1, target.port] { writer.append(number) }
+            writer.append(name.wire)
+            builder.answer(DNSRecordData(.srv, writer.bytes))
+        }
     }
 }

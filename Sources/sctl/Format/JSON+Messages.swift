@@ -78,7 +78,16 @@ extension ProxyStatusResponse: JSONMessage {
     var members: KeyValuePairs<String, any JSONValue> {
         [
             "state": state, "reason": reason, "pid": pid.unlessZero, "http_port": httpPort, "https_port": httpsPort,
-            "hosts": hosts,
+            "hosts": hosts, "caddy_version": caddyVersion,
+        ]
+    }
+}
+
+extension ProxyLogEntry: JSONMessage {
+    var members: KeyValuePairs<String, any JSONValue> {
+        [
+            "time": time, "client": client, "method": method, "host": host, "path": path, "status": status,
+            "bytes": bytes, "duration": duration, "error": error,
         ]
     }
 }

@@ -9,7 +9,7 @@ struct ProxyGroup: AsyncParsableCommand {
         commandName: "proxy",
         abstract: "The proxy for HTTP of the contacted node.",
         subcommands: [
-            ProxyList.self, ProxyStatus.self, ProxyCerts.self, ProxyAddCert.self, ProxyDeleteCert.self,
+            ProxyList.self, ProxyStatus.self, ProxyLogs.self, ProxyCerts.self, ProxyAddCert.self, ProxyDeleteCert.self,
             ProxyConfig.self, ProxyReload.self,
         ]
     )
@@ -67,9 +67,10 @@ struct ProxyStatus: PlainVerb {
     static func text(_ status: ProxyStatusResponse) -> String {
         let state =
             switch status.proxyState {
-            case .running?: "runs on ports \(status.httpPort) and \(status.httpsPort) (process \(status.pid))"
-            case .unused?: "does not run: no app has an http endpoint"
-            case .failed?, nil: "does not run: \(status.reason)"
+            case .running?:
+                "is running on ports \(status.httpPort) and \(status.httpsPort) (Caddy \(status.caddyVersion), process \(status.pid))"
+            case .unused?: "is not running: no app has an http endpoint"
+            case .failed?, nil: "is not running: \(status.reason.singleLine)"
             }
         var table = Table("HOST", "APP", "TLS", "REPLICAS")
         for host in status.hosts { table.add(host.name, host.app, host.tls ? "yes" : "no", "\(host.replicas)") }
@@ -132,7 +133,7 @@ struct ProxyConfig: PlainVerb {
 struct ProxyReload: PlainVerb {
     static let configuration = CommandConfiguration.verb(
         commandName: "reload",
-        abstract: "Have the proxy read its configuration again. Apps never need it.",
+        abstract: "Reload the proxy's configuration and retry anything that failed. Deploys do not need this.",
         usage: "sctl [global options] proxy reload"
     )
 

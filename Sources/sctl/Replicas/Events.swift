@@ -50,13 +50,19 @@ struct Events: Verb {
     ///
     /// - Parameter now: seconds since 1970. An event from the future says that its node's clock was wrong.
     static func line(_ record: ReplicaLogRecord, now: Int64) -> String {
-        var (seconds, parts) = (time_t(record.time.seconds), tm())
+        let text = String(decoding: record.text, as: UTF8.self)
+        let doubt = record.time.isFuture(at: now) ? "  (the clock of \(record.node) was ahead)" : ""
+        return "\(record.time.localText)  \(record.node)  \(record.replica) \(text)\(doubt)".singleLine + "\n"
+    }
+}
+
+extension Google_Protobuf_Timestamp {
+    /// The time in the local time zone, as `2026-12-23 14:30:05`.
+    var localText: String {
+        var (seconds, parts) = (time_t(seconds), tm())
         localtime_r(&seconds, &parts)
         func two(_ number: Int32) -> String { number < 10 ? "0\(number)" : "\(number)" }
         let date = "\(parts.tm_year + 1900)-\(two(parts.tm_mon + 1))-\(two(parts.tm_mday))"
-        let time = "\(two(parts.tm_hour)):\(two(parts.tm_min)):\(two(parts.tm_sec))"
-        let text = String(decoding: record.text, as: UTF8.self)
-        let doubt = record.time.isFuture(at: now) ? "  (the clock of \(record.node) was ahead)" : ""
-        return "\(date) \(time)  \(record.node)  \(record.replica) \(text)\(doubt)".singleLine + "\n"
+        return "\(date) \(two(parts.tm_hour)):\(two(parts.tm_min)):\(two(parts.tm_sec))"
     }
 }

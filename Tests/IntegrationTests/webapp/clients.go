@@ -103,6 +103,21 @@ func attack(host string) {
 	}
 }
 
+// Posts an empty, small, large or chunked body, depending on turn, and checks that all of it arrived. Neither this client
+// nor the proxy repeats a POST that was sent.
+func post(web *http.Client, host string, turn int) (string, error) {
+	size := []int{0, 500, 150_000, 500}[turn%4]
+	var body io.Reader = strings.NewReader(strings.Repeat("x", size))
+	if turn%4 == 3 {
+		body = io.MultiReader(body) // Hides the length.
+	}
+	received, err := text(web.Post("https://"+host+"/upload", "", body))
+	if err == nil && received != strconv.Itoa(size) {
+		err = fmt.Errorf("sent %d bytes, and the app received %s", size, received)
+	}
+	return received, err
+}
+
 // Its last line has the requests, those that failed, the websockets that closed, and p99 in microseconds.
 func load(host, other, pause string) {
 	running, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -132,11 +147,10 @@ func load(host, other, pause string) {
 			time.Sleep(must(time.ParseDuration(pause)))
 		}
 	}
-	for _, web := range []*http.Client{client(false, true), client(false, false), client(true, true), client(true, false)} {
-		web, socket := web, openSocket(other)
+	for index, web := range []*http.Client{client(false, true), client(false, false), client(true, true), client(true, false)} {
+		web, socket, turn := web, openSocket(other), index
 		all.Add(2)
-		// Neither this client nor the proxy repeats a POST that was sent.
-		go repeat(&failed, func() (string, error) { return text(web.Post("https://"+host, "", nil)) })
+		go repeat(&failed, func() (string, error) { turn++; return post(web, host, turn) })
 		go repeat(&closed, func() (string, error) { return echo(socket) })
 	}
 	fmt.Println("ready")
@@ -152,7 +166,7 @@ func resolve(place string) {
 	request := func() error {
 		addresses, err := net.DefaultResolver.LookupIP(context.Background(), "ip4", name+".")
 		if err == nil {
-			_, err = text(web.Post("http://"+addresses[rand.Intn(len(addresses))].String()+":"+port, "", nil))
+			_, err = text(web.Post("http://"+addresses[rand.Intn(len(addresses))].String()+":"+port, "", strings.NewReader("body")))
 		}
 		return err
 	}

@@ -22,13 +22,23 @@ import (
 
 // SIGTERM ends it at once, so it drops every request that a proxy still sends.
 func serve(port string) {
-	var uploads atomic.Int64
+	var uploads, closed atomic.Int64
 	http.HandleFunc("/", func(out http.ResponseWriter, request *http.Request) {
 		fmt.Fprintln(out, request.Proto, request.TLS != nil)
 	})
 	http.HandleFunc("/echo", func(out http.ResponseWriter, request *http.Request) {
 		fmt.Fprintln(out, request.Header.Get("X-Echo"))
 	})
+	http.HandleFunc("/forwarded", func(out http.ResponseWriter, request *http.Request) {
+		fmt.Fprintln(out, request.Host, request.Header.Get("X-Forwarded-Proto"), request.Header.Get("X-Forwarded-For"))
+	})
+	http.HandleFunc("/name", func(out http.ResponseWriter, _ *http.Request) { fmt.Fprintln(out, must(os.Hostname())) })
+	http.HandleFunc("/peer", func(out http.ResponseWriter, request *http.Request) { fmt.Fprintln(out, request.RemoteAddr) })
+	http.HandleFunc("/close", func(http.ResponseWriter, *http.Request) {
+		closed.Add(1)
+		panic(http.ErrAbortHandler)
+	})
+	http.HandleFunc("/closed", func(out http.ResponseWriter, _ *http.Request) { fmt.Fprint(out, closed.Load()) })
 	http.HandleFunc("/silent", func(_ http.ResponseWriter, request *http.Request) { <-request.Context().Done() })
 	http.HandleFunc("/smuggled", func(http.ResponseWriter, *http.Request) { log.Print("smuggled") })
 	http.Handle("/socket", websocket.Handler(func(socket *websocket.Conn) { io.Copy(socket, socket) }))

@@ -13,12 +13,29 @@ struct ACMEAuthority: Sendable, Hashable {
     /// For an authority that knows its customers: `KEYID:KEY`, or the path of a file with it.
     var account = ""
 
+    private static let rootsFile = "acme-roots.pem"
+
+    /// Copies ``roots`` into `<DataDir>/proxy`, where Caddy's user can read it.
+    func copyRoots(to dataDirectory: String) throws {
+        let copy = "\(dataDirectory)/\(Self.rootsFile)"
+        guard !roots.isEmpty, let text = ProcFile.read(roots) else {
+            unlink(copy)
+            return
+        }
+        guard ProcFile.read(copy) != text else { return }
+        try Disk.makeDirectory(dataDirectory)
+        try Disk.replace(copy, with: text)
+        chmod(copy, 0o644)
+    }
+
     /// The issuer in Caddy's configuration. Other nodes answer its challenges by HTTP.
     var issuer: JSONNode {
         let challenges: JSONNode = .dictionary([("tls-alpn", .dictionary([("disabled", .flag(true))]))])
         var members: [(String, JSONNode)] = [("module", .text("acme")), ("challenges", challenges)]
         if !directory.isEmpty { members.append(("ca", .text(directory))) }
-        if !roots.isEmpty { members.append(("trusted_roots_pem_files", .list([.text(roots)]))) }
+        if !roots.isEmpty {
+            members.append(("trusted_roots_pem_files", .texts(["\(CaddyUser.dataPath)/\(Self.rootsFile)"])))
+        }
         if !email.isEmpty { members.append(("email", .text(email))) }
         if let (id, key) = binding {
             let account: JSONNode = .dictionary([("key_id", .text(id)), ("mac_key", .text(key))])

@@ -31,14 +31,14 @@ struct AddedCertificates: Sendable {
         guard text.utf8.count < CaddyStorage.maximumBytes else {
             throw refusal("with its key it must have less than \(CaddyStorage.maximumBytes >> 10) KiB")
         }
-        let path = "\(storage.directory)/.check-\(UInt64.random(in: 0 ... .max))"
-        try Disk.makeDirectory(storage.directory, mode: 0o700)
+        let path = "\(caddy.user.dataDirectory)/.check-\(UInt64.random(in: 0 ... .max))"
+        try caddy.user.prepare()
         try Disk.replace(path, with: text, mode: 0o600)
         defer { unlink(path) }
         guard CertificateFile(path) != nil else { throw refusal("there is no certificate in PEM") }
         guard let found = CertificateFile(path, for: host) else { throw refusal("it is for other names") }
         guard found.expiry > WallClock.now() else { throw refusal("it expired at \(WallClock.rfc3339(found.expiry))") }
-        if let reason = try await caddy.problem(with: .init(certificate: path, key: path, changed: 0)) {
+        if let reason = try await caddy.problem(with: CaddyConfiguration.KeyPair(certificate: text, key: text)) {
             throw refusal(reason)
         }
     }

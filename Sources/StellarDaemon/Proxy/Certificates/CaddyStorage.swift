@@ -2,7 +2,7 @@ import Glibc
 import StellarCore
 import StellarSystem
 
-/// The folder in which Caddy keeps certificates, keys and accounts.
+/// The directory in which Caddy keeps certificates, keys and accounts. It is accessed with the permissions of Caddy's user.
 struct CaddyStorage: Sendable {
     /// `<DataDir>/proxy/storage`.
     var directory: String
@@ -30,7 +30,26 @@ struct CaddyStorage: Sendable {
         return found
     }
 
-    func names(_ path: String) -> [String] { (try? Disk.names(in: "\(directory)/\(path)")) ?? [] }
+    func names(_ path: String) -> [String] {
+        (try? DirectoryOwner.access(directory) { try Disk.names(in: "\($0)/\(path)") }) ?? []
+    }
+
+    /// - Parameter path: relative to the storage.
+    private func text(of path: String) -> String? {
+        DirectoryOwner.access(directory) { ProcFile.read("\($0)/\(path)", limit: Self.maximumBytes) }
+    }
+
+    /// Reads a certificate or key by its absolute path: as Caddy's user if it is in the storage, and as root otherwise.
+    func readAnyFile(_ path: String) -> String? {
+        guard path.hasPrefix("\(directory)/") else { return ProcFile.read(path, limit: Self.maximumBytes) }
+        return text(of: String(path.dropFirst(directory.count + 1)))
+    }
+
+    /// Runs `body` with a path to the storage, which is created if necessary.
+    private func modify(_ body: (String) throws -> Void) throws {
+        try Disk.makeDirectory(directory, mode: 0o700)
+        guard try DirectoryOwner.access(directory, body) != nil else { throw Disk.failure("open", directory) }
+    }
 
     /// The files of a place, as paths below the storage. Caddy writes them one after the other.
     private func files(of place: SharedPlace) -> [String]? {
@@ -62,7 +81,7 @@ struct CaddyStorage: Sendable {
         guard let files = files(of: place), let written = date(of: place) else { return nil }
         var texts: [String: String] = [:]
         for file in files {
-            guard let text = ProcFile.read("\(directory)/\(file)", limit: Self.maximumBytes) else { return nil }
+            guard let text = text(of: file) else { return nil }
             texts[file.pathParts.last ?? ""] = text
         }
         return SharedFiles(written: written, texts: texts)
@@ -71,6 +90,10 @@ struct CaddyStorage: Sendable {
     /// Replaces the files of a place. Caddy finds the old ones or the new ones.
     func write(_ files: SharedFiles, to place: SharedPlace) throws {
         guard files.texts.keys.allSatisfy(SharedPlace.isName) else { return }
+        try modify { try Self.write(files, to: place, in: $0) }
+    }
+
+    private static func write(_ files: SharedFiles, to place: SharedPlace, in directory: String) throws {
         let parent = "\(directory)/" + place.path.pathParts.dropLast().joined(separator: "/")
         let name = place.path.pathParts.last ?? ""
         // A hidden folder is no place.
@@ -94,43 +117,48 @@ struct CaddyStorage: Sendable {
     }
 
     /// Removes the file of a challenge.
-    func remove(_ place: SharedPlace) { unlink("\(directory)/\(place.path)") }
+    func remove(_ place: SharedPlace) { try? modify { unlink("\($0)/\(place.path)") } }
 
     /// Removes the certificates that the former authority of this node signed.
     func removeOwnCertificates() {
-        for host in names("certificates/local") { try? Disk.removeDirectory("\(directory)/certificates/local/\(host)") }
+        for host in names("certificates/local") {
+            try? modify { try Disk.removeDirectory("\($0)/certificates/local/\(host)") }
+        }
     }
 
     /// Removes the CA for private names and its certificates, unless they are of this generation.
     ///
     /// - Returns: whether a CA was removed.
     func discardAuthority(before generation: String) throws -> Bool {
-        let marker = "\(directory)/authority-generation"
-        guard ProcFile.read(marker) != generation else { return false }
+        let marker = "authority-generation"
+        guard text(of: marker) != generation else { return false }
         let hadAuthority = hasAuthority
-        try Disk.removeDirectory("\(directory)/\(SharedPlace.authority)")
+        try modify { try Disk.removeDirectory("\($0)/\(SharedPlace.authority)") }
         removeOwnCertificates()
-        try Disk.makeDirectory(directory, mode: 0o700)
-        try Disk.replace(marker, with: generation, mode: 0o600, isDurable: true)
+        try modify { try Disk.replace("\($0)/\(marker)", with: generation, mode: 0o600, isDurable: true) }
         return hadAuthority
     }
 
     // MARK: Locks
 
     /// Caddy orders nothing for a host while there is this file. One that is older than ten seconds does not count.
-    private func lockFile(_ host: String) -> String { "\(directory)/locks/issue_cert_\(host).lock" }
+    private func lockFile(_ host: String) -> String { "locks/issue_cert_\(host).lock" }
 
     /// Keeps Caddy from ordering a certificate for a host; it waits. It has to be called again within ten seconds.
     func lock(_ host: String, now: Int64) {
         let (file, date) = (lockFile(host), WallClock.rfc3339(now))
         // Caddy's own lock stays: its order is under way.
-        if let text = ProcFile.read(file), !text.contains(Self.holder) { return }
-        try? Disk.makeDirectory("\(directory)/locks", mode: 0o700)
-        try? Disk.replace(file, with: #"{"created":"\#(date)","updated":"\#(date)",\#(Self.holder)}"#, mode: 0o600)
+        if let text = text(of: file), !text.contains(Self.holder) { return }
+        let text = #"{"created":"\#(date)","updated":"\#(date)",\#(Self.holder)}"#
+        try? modify { directory in
+            try Disk.makeDirectory("\(directory)/locks", mode: 0o700)
+            try Disk.replace("\(directory)/\(file)", with: text, mode: 0o600)
+        }
     }
 
     func unlock(_ host: String) {
-        if ProcFile.read(lockFile(host))?.contains(Self.holder) == true { unlink(lockFile(host)) }
+        guard text(of: lockFile(host))?.contains(Self.holder) == true else { return }
+        try? modify { unlink("\($0)/\(lockFile(host))") }
     }
 
     /// In this node's locks, and not in those of Caddy.

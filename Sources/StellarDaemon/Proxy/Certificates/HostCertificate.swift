@@ -15,7 +15,7 @@ struct HostCertificate: Sendable, Hashable {
     static func problem(_ routes: ProxyRoutes, in directory: String) -> String? {
         let secure = routes.secure
         // Mostly nothing failed: then no certificate has to be read.
-        guard !secure.isDisjoint(with: failures(in: "\(directory)/caddy.log").keys) else { return nil }
+        guard !secure.isDisjoint(with: failures(in: "\(directory)/logs").keys) else { return nil }
         for certificate in list(routes, in: directory) where certificate.file == nil {
             guard let reason = certificate.problem, secure.contains(certificate.host) else { continue }
             return "\(certificate.host) has no certificate: \(reason)"
@@ -24,11 +24,11 @@ struct HostCertificate: Sendable, Hashable {
     }
 
     /// - Parameters:
-    ///   - unusable: why Caddy cannot use certificates of people.
+    ///   - unusable: why a user's certificate cannot be used.
     ///   - directory: `<DataDir>/proxy`.
     static func list(
         _ routes: ProxyRoutes,
-        unusable: [CaddyConfiguration.CertificateFiles: String] = [:],
+        unusable: [Endpoint.HTTP.Certificate: String] = [:],
         in directory: String
     ) -> [HostCertificate] {
         let secure = routes.secure
@@ -37,12 +37,11 @@ struct HostCertificate: Sendable, Hashable {
             secure.contains(name) || secure.contains("*" + name.drop { $0 != "." })
         }
         var files = ordered(below: "\(directory)/storage/certificates").filter { isServed($0.key) }
-        var failures = failures(in: "\(directory)/caddy.log").filter { isServed($0.key) }
+        var failures = failures(in: "\(directory)/logs").filter { isServed($0.key) }
         for (host, source) in routes.certificates {
             guard case .files(let path, _) = source else { continue }
             files[host] = CertificateFile(path)
-            let reason = CaddyConfiguration.CertificateFiles(source).flatMap { unusable[$0] }
-            failures[host] = reason.map { (.max, $0) }
+            failures[host] = unusable[source].map { (.max, $0) }
         }
         let names = Set(files.keys).union(failures.keys).union(secure.filter { !$0.hasPrefix("*.") })
         return names.sorted().map { name in
@@ -66,9 +65,9 @@ struct HostCertificate: Sendable, Hashable {
     }
 
     /// By name: when the latest order failed, in seconds since 1970, and why.
-    private static func failures(in log: String) -> [String: (time: Int64, reason: String)] {
+    private static func failures(in logs: String) -> [String: (time: Int64, reason: String)] {
         var failures: [String: (time: Int64, reason: String)] = [:]
-        for entry in CaddyLog(path: log).entries()
+        for entry in CaddyLog(directory: logs).entries()
         where entry.message == "could not get certificate from issuer" && !entry.host.isEmpty {
             failures[entry.host] = (entry.time, entry.error)
         }

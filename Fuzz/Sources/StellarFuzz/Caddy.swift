@@ -1,0 +1,8 @@
+@testable import StellarDaemon
+
+/// The logs and messages of Caddy, which runs as a less trusted user and records what clients send.
+func fuzzCaddyOutput(_ input: [UInt8]) {
+    _ = AccessLog.entry(from: input[...])
+    _ = CaddyProgram.errorMessage(in: input)
+    _ = CaddyVersion(String(decoding: input, as: UTF8.self))
+}

@@ -1,0 +1,68 @@
+import StellarCore
+
+/// The responses that the proxy sends itself, as Caddy routes.
+enum CaddyPages {
+    /// For a host name that no app serves. Load balancers check `/healthz` by a node's address, so they arrive here too.
+    static let unknownHost: [JSONNode] = [
+        .route([response(200, body: "ok\n")], match: .paths(["/healthz"])),
+        page(404, "No app serves this host name.", error: "destination_not_found"),
+    ]
+    static let unknownPath = page(404, "No app serves this path.", error: "destination_not_found")
+    static let unavailable = page(
+        503,
+        "This app has no running replica at the moment.",
+        error: "destination_unavailable"
+    )
+    static let misconfigured = page(
+        503,
+        "The proxy could not load this app's settings.",
+        error: "proxy_configuration_error"
+    )
+
+    /// Explains the errors of the proxy. Other errors, such as a 401 from `basic_auth`, keep their empty body.
+    static let errors: [JSONNode] = {
+        let status = "{http.error.status_code}"
+        let message = "string({http.error.message})"
+        let pages = [
+            (
+                "\(status) == 413 || \(status) == 502 && \(message).contains('request body too large')",
+                page(413, "The request is larger than this app accepts.", error: "http_request_denied")
+            ),
+            ("\(status) == 503", unavailable),
+            (
+                "\(status) in [502, 504] && \(message).startsWith('dial ')",
+                page(502, "The app does not accept connections.", error: "connection_refused")
+            ),
+            (
+                "\(status) == 502",
+                page(502, "The app closed the connection or sent an invalid response.", error: "connection_terminated")
+            ),
+            ("\(status) == 504", page(504, "The app did not respond in time.", error: "http_response_timeout")),
+        ]
+        let other = JSONNode.handler("static_response", [("status_code", .text(status))])
+        return pages.map { .route([.subroute([$0.1])], match: .expression($0.0)) } + [.route([other])]
+    }()
+
+    static func redirect(httpsPort: Int) -> JSONNode {
+        let port = httpsPort == 443 ? "" : ":\(httpsPort)"
+        return .route([response(308, headers: ["Location": "https://{http.request.host}\(port){http.request.uri}"])])
+    }
+
+    static func response(_ status: Int, headers: [String: String] = [:], body: String = "") -> JSONNode {
+        .handler(
+            "static_response",
+            [("status_code", .number(status)), ("headers", .headers(headers)), ("body", .text(body))]
+        )
+    }
+
+    /// The start of the `Proxy-Status` header (RFC 9209), which also carries the cause into the access log.
+    static let statusPrefix = "stellar; error="
+
+    /// - Parameter error: a proxy error type from RFC 9209, section 2.3.
+    private static func page(_ status: Int, _ text: String, error: String) -> JSONNode {
+        let body = "<!doctype html><meta charset=utf-8><title>\(status)</title><h1>\(status)</h1><p>\(text)</p>\n"
+        var headers = ["Content-Type": "text/html; charset=utf-8", "Proxy-Status": statusPrefix + error]
+        if status == 503 { headers["Retry-After"] = "5" }
+        return .route([response(status, headers: headers, body: body)])
+    }
+}

@@ -1,0 +1,152 @@
+import StellarCore
+import StellarNet
+
+/// The Caddy handlers that send a request to a replica.
+///
+/// A request is retried only if no connection could be made, because only then is it certain that the app has not seen it.
+struct CaddyReverseProxy {
+    /// How long Caddy caches the list of a host's replicas.
+    static let refresh = "100ms"
+    /// How long a request waits for a replica that accepts a connection.
+    static let defaultTryDuration = Duration.seconds(5)
+    /// Shorter than the keep-alive timeout of common servers (2 s in Gunicorn, 5 s in Node.js, Uvicorn and Apache). If the app closes
+    /// a connection just as Caddy reuses it, the request fails.
+    private static let idleTimeout = "1s"
+    /// How long websockets stay open after a reload.
+    private static let streamCloseDelay = "24h"
+
+    var configuration: CaddyConfiguration
+    /// The name whose SRV records are the replicas. See ``ProxyNames``.
+    var name: String
+    var options = Endpoint.HTTP()
+    /// The host name to verify if the replicas use HTTPS.
+    var host = ""
+
+    var handlers: [JSONNode] {
+        let tryDuration = options.proxyTryDuration ?? Self.defaultTryDuration
+        let proxy = reverseProxy(to: name, retryingFor: tryDuration)
+        // Go's HTTP/2 client leaves the body open after a failed dial.
+        if configuration.version.retriesRequestBodies || options.upstream == .h2c { return [proxy] }
+        return [.subroute([.route([connectFirst(retryingFor: tryDuration)], match: Self.hasStreamedBody)]), proxy]
+    }
+
+    // MARK: Retrying request bodies before Caddy 2.11.2
+
+    // These versions close a request's body when a connection attempt fails, so the retry fails too. Small bodies are read into
+    // memory, where closing does no harm. Other requests first wait for a replica that accepts a connection, and then stream to it.
+
+    private static let bufferedBytes = 99_999
+    private static let hasSmallBody = JSONNode.header("Content-Length", matching: "^[0-9]{1,5}$")
+    private static let hasStreamedBody: JSONNode = .dictionary([
+        ("not", .list([hasSmallBody, .dictionary([("method", .texts(["GET", "HEAD", "OPTIONS", "CONNECT"]))])]))
+    ])
+
+    /// Reads a small body into memory, as a side effect of evaluating the placeholder. Caddy replaces the body only in the original
+    /// request, so this route must come before any handler that copies the request.
+    static let bufferSmallBody = JSONNode.route(
+        [.bodyLimit(bufferedBytes), .handler("vars", [("body", .text("{http.request.body}"))])],
+        match: hasSmallBody
+    )
+
+    /// Connects to a replica without sending anything: the write deadline has passed before the first byte. The resulting error
+    /// leads to a second handler, which sends the real request to the same replica.
+    private func connectFirst(retryingFor duration: Duration) -> JSONNode {
+        let probe = JSONNode.handler(
+            "reverse_proxy",
+            [
+                ("dynamic_upstreams", upstreams(name)), ("load_balancing", loadBalancing(retryingFor: duration)),
+                ("transport", .dictionary(baseTransport + [("write_timeout", .text("1ns"))])),
+                // This method makes Caddy leave the body alone.
+                ("rewrite", .dictionary([("method", .text("HEAD")), ("uri", .text("/"))])),
+                // With a very coarse clock the probe could be sent. Its response must not reach the client.
+                ("handle_response", .list([.dictionary([("routes", .list([.route([.handler("error")])]))])])),
+            ]
+        )
+        let sameReplica = ProxyNames.name(
+            ofTarget: "{http.reverse_proxy.upstream.host}",
+            port: "{http.reverse_proxy.upstream.port}"
+        )
+        let send = JSONNode.route([reverseProxy(to: sameReplica, retryingFor: .zero)])
+        return .handler(
+            "subroute",
+            [("routes", .list([.route([probe])])), ("errors", .dictionary([("routes", .list([send]))]))]
+        )
+    }
+
+    // MARK: The handler
+
+    private func reverseProxy(to name: String, retryingFor duration: Duration) -> JSONNode {
+        var members: [(String, JSONNode)] = [
+            ("dynamic_upstreams", upstreams(name)), ("load_balancing", loadBalancing(retryingFor: duration)),
+            ("transport", transport),
+        ]
+        if let limit = options.proxyFailTimeout {
+            let passive: JSONNode = .dictionary([("fail_duration", .text(GoDuration.format(limit)))])
+            members.append(("health_checks", .dictionary([("passive", passive)])))
+        }
+        var headers = options.proxyUpstreamHeaders
+        // Caddy 2.11 would send the replica's address to an HTTPS upstream.
+        if options.upstream == .https, !headers.keys.contains(where: { $0.lowercased() == "host" }) {
+            headers["Host"] = "{http.request.hostport}"
+        }
+        if !headers.isEmpty {
+            members.append(("headers", .dictionary([("request", .dictionary([("set", .headers(headers))]))])))
+        }
+        if !configuration.trustedProxies.isEmpty {
+            members.append(("trusted_proxies", .texts(configuration.trustedProxies)))
+        }
+        if configuration.version.keepsWebsocketsOnReload {
+            members.append(("stream_close_delay", .text(Self.streamCloseDelay)))
+        }
+        return .handler("reverse_proxy", members)
+    }
+
+    private var resolver: JSONNode {
+        .dictionary([("addresses", .texts(["udp/127.0.0.1:\(configuration.ports.names)"]))])
+    }
+
+    private func upstreams(_ name: String) -> JSONNode {
+        .dictionary([
+            ("source", .text("srv")), ("name", .text(name)), ("refresh", .text(Self.refresh)),
+            ("dial_timeout", .text("1s")), ("resolver", resolver),
+        ])
+    }
+
+    private func loadBalancing(retryingFor duration: Duration) -> JSONNode {
+        let usesClientAddress = options.policy == .clientHash && configuration.version.resolvesClientAddress
+        let policy = usesClientAddress ? "client_ip_hash" : options.policy.rawValue
+        // Caddy always retries a failed dial. By default it also repeats any failed GET; this limits it to requests for which no
+        // replica was found.
+        let foundNoReplica: JSONNode = .dictionary([
+            ("vars", .dictionary([("{http.reverse_proxy.upstream.address}", .texts([""]))]))
+        ])
+        return .dictionary([
+            ("selection_policy", .dictionary([("policy", .text(policy))])),
+            ("try_duration", .text(GoDuration.format(duration))), ("try_interval", .text("100ms")),
+            ("retry_match", .list([foundNoReplica])),
+        ])
+    }
+
+    private var baseTransport: [(String, JSONNode)] {
+        [("protocol", .text("http")), ("resolver", resolver), ("dial_timeout", .text("2s"))]
+    }
+
+    private var transport: JSONNode {
+        let keepAlive: JSONNode = .dictionary([
+            ("idle_timeout", .text(Self.idleTimeout)), ("max_idle_conns_per_host", .number(32)),
+            ("probe_interval", .text("30s")),
+        ])
+        // With compression, Caddy would request gzip for a client that did not, and then decompress the response.
+        var members = baseTransport + [("keep_alive", keepAlive), ("compression", .flag(false))]
+        if let limit = options.timeouts { members.append(("response_header_timeout", .text(GoDuration.format(limit)))) }
+        switch options.upstream {
+        case .http: break
+        case .h2c: members.append(("versions", .texts(["h2c"])))
+        case .https:
+            let name = host.hasPrefix("*.") ? String(host.dropFirst(2)) : host
+            let skips: [(String, JSONNode)] = options.skipsVerification ? [("insecure_skip_verify", .flag(true))] : []
+            members.append(("tls", .dictionary([("server_name", .text(name))] + skips)))
+        }
+        return .dictionary(members)
+    }
+}

@@ -1,0 +1,58 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import SwiftProtobuf
+
+struct ProxyLogs: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "logs",
+        abstract: "Show the requests that the proxy has answered.",
+        usage: "sctl [global options] proxy logs [-f] [-n <count>] [<app>]",
+        discussion: """
+              sctl proxy logs           the last 100 requests
+              sctl proxy logs -f shop   follow the requests for one app
+
+            Each line has the time, client address, status, method, host and path, duration and response size. If the proxy \
+            answered instead of the app, the line ends with the reason.
+
+            Each node logs only the requests that arrive at that node. Use --addr to read another node's log.
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    @Flag(name: .shortAndLong, help: "Keep printing new requests.") var follow = false
+
+    @Option(
+        name: [.customShort("n"), .customLong("lines")],
+        help: ArgumentHelp("How many past requests to show.", valueName: "count")
+    )
+    var count: UInt32 = 100
+
+    @Argument(help: "Show only the requests for this app.", completion: NameCompletion.apps) var app: String?
+
+    func run() async throws {
+        var request = ProxyLogsRequest()
+        request.app = app ?? ""
+        request.follow = follow
+        request.last = count
+        try await withClient(limit: nil) { client in
+            try await client.proxy.logs(request) { response in
+                let lines = response.entries.map {
+                    globals.output == .json ? JSONNode($0.json).text(indented: false) : Self.line($0)
+                }
+                console.write(Array(lines.map { $0 + "\n" }.joined().utf8))
+            }
+        }
+    }
+
+    /// `2026-12-23 14:30:05  203.0.113.7  502 POST shop.test/cart  5.002s  131 B  connection_refused`
+    static func line(_ entry: ProxyLogEntry) -> String {
+        let duration = Duration.milliseconds(Int64(entry.duration.duration / .milliseconds(1)))
+        let fields = [
+            entry.time.localText, entry.client, "\(entry.status) \(entry.method) \(entry.host)\(entry.path)",
+            duration == .zero ? "<1ms" : GoDuration.format(duration), "\(entry.bytes) B", entry.error,
+        ]
+        return fields.filter { !$0.isEmpty }.joined(separator: "  ").singleLine
+    }
+}

@@ -1,0 +1,284 @@
+import FoundationEssentials
+import StellarTestKit
+import Testing
+
+/// How the proxy treats requests when apps restart or fail, when settings are invalid, and behind another proxy.
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .memberlist), .timeLimit(.minutes(15)))
+struct ProxyRequestTests {
+    private struct Lab {
+        var node: StellarCluster.Node
+        var image: String
+
+        /// - Parameter endpoints: each host with the members of its `config`.
+        @discardableResult
+        func deploy(
+            _ name: String,
+            _ endpoints: KeyValuePairs<String, String>,
+            replicas: Int = 1,
+            startingWith command: String = "true"
+        ) async throws -> ChildProcess.Result {
+            let list = endpoints.map {
+                #"{"service": "http", "protocol": "http", "host": "\#($0)", "port": 8080, "config": {\#($1)}}"#
+            }
+            let fields = """
+                , "replicas": \(replicas), "update": {"min_healthy_time": "1s"}, "endpoints": [\(list.joined(separator: ","))]
+                """
+            let app = shellApp(name, image, "\(command); exec /webapp serve 8080", fields)
+            return try await node.run("apps", "create", "-f", node.file("\(name).json", app))
+        }
+
+        /// Returns the response's body and status, separated by a space. Does not follow redirects.
+        func curl(_ url: String, _ options: String...) async throws -> String {
+            let command = ["curl", "-sgk", "-m", "60", "--connect-to", "::127.0.0.1", "-w", " %{http_code}", url]
+            return try await node.inside(command + options).output.filter { $0 != "\n" }
+        }
+
+        func waitFor(_ url: String, status: Int = 200) async throws {
+            try await eventually("\(url) answers \(status)") {
+                try await curl(url).hasSuffix(" \(status)") ? true : nil
+            }
+        }
+
+        /// Sends raw bytes to port 80, and returns all that arrives until the proxy closes the connection.
+        func send(_ request: String) async throws -> String {
+            let script = """
+                import socket, sys
+                connection = socket.create_connection(('127.0.0.1', 80), timeout=120)
+                connection.sendall(sys.argv[1].encode())
+                print(connection.makefile().read(), 'closed')
+                """
+            return try await node.inside("/usr/bin/python3", "-c", script, request).output
+        }
+
+        func hasCaddy(minor: Int) async throws -> Bool {
+            let version = try await ChildProcess.check("caddy", ["version"]).split(separator: ".")
+            return version.count < 2 || Int(version[1]) ?? .max >= minor
+        }
+    }
+
+    private func withLab(flags: [String] = [], _ body: (Lab) async throws -> Void) async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let lab = Lab(node: cluster.nodes[0], image: try await cluster.push("webapp", WebApp.image()))
+            lab.node.flags = flags
+            try await lab.node.start()
+            try await body(lab)
+        }
+    }
+
+    private func password() async throws -> String {
+        let hash = try await ChildProcess.check("caddy", ["hash-password", "--plaintext", "secret"])
+        return #""basic_auth": {"me": "\#(hash.filter { !$0.isNewline })"}"#
+    }
+
+    /// The only replica is gone for a moment, and its successor needs another second before it listens.
+    @Test func requestsWithBodiesWaitForARestart() async throws {
+        try await withLab { lab in
+            try await lab.deploy("chat", ["chat.test": #""tls": true"#])
+            let patient = #""tls": true, "proxy_try_duration": "60s""#
+            try await lab.deploy(
+                "web",
+                ["web.test": patient, "h2c.test": patient + #", "upstream": "h2c""#],
+                startingWith: "sleep 1"
+            )
+            for host in ["chat", "web", "h2c"] { try await lab.waitFor("https://\(host).test/") }
+            for host in ["web.test", "h2c.test"] {
+                let load = try await WebApp.load(host, socketsTo: "chat.test", from: lab.node) {
+                    try await lab.node.sctl("apps", "restart", "web")
+                    try await lab.waitFor("https://\(host)/")
+                }
+                #expect(load.requests >= 4 && load.failed == 0, "\(host): \(load)")
+            }
+
+            // Changing one app's settings makes Caddy reload.
+            var warnings = ""
+            let reload = try await WebApp.load("chat.test", socketsTo: "chat.test", from: lab.node) {
+                warnings = try await lab.deploy("other", ["other.test": #""compress": true"#]).errors
+                try await lab.waitFor("http://other.test/")
+            }
+            let keepsWebsockets = try await lab.hasCaddy(minor: 7)
+            #expect(warnings.contains("closed the websockets") != keepsWebsockets, "\(warnings)")
+            if keepsWebsockets { #expect(reload.closed == 0, "\(reload)") }
+        }
+    }
+
+    @Test func failedRequestsAreSentOnceExplainedAndLogged() async throws {
+        try await withLab { lab in
+            try await lab.deploy("web", ["web.test": "", "slow.test": #""timeouts": "200ms""#])
+            try await lab.deploy("deaf", ["deaf.test": #""proxy_try_duration": "200ms""#], startingWith: "sleep 600")
+            try await lab.deploy("three", ["three.test": #""policy": "round_robin""#], replicas: 3)
+            try await lab.waitFor("http://slow.test/")
+            async let stalled = lab.send("GET / HTTP/1.1\r\nHost: web.test\r\n")
+
+            // This is the first request of its route, so there is no idle connection that Go's client could retry on.
+            let closed = try await lab.curl("http://web.test/close?token=hidden")
+            #expect(closed.hasSuffix(" 502") && closed.contains("closed the connection"), "\(closed)")
+            #expect(try await lab.curl("http://web.test/closed") == "1 200")
+            #expect(try await lab.curl("http://slow.test/silent").contains("did not respond in time"))
+            for options in ["-G", "-HTransfer-Encoding: chunked"] {
+                let refused = try await lab.curl("http://deaf.test/", options, "-d", "x")
+                #expect(refused.hasSuffix(" 502") && refused.contains("does not accept connections"), "\(refused)")
+            }
+
+            let log = try await lab.node.sctl("proxy", "logs", "web")
+            #expect(log.contains(/127.0.0.1 +502 GET web.test.close .* connection_terminated/), "\(log)")
+            #expect(
+                log.contains("504 GET slow.test/silent") && !log.contains("deaf") && !log.contains("hidden"),
+                "\(log)"
+            )
+            #expect(
+                try await lab.node.sctl("proxy", "logs", "-n", "1").contains(
+                    /^[^\n]*POST deaf.test.*connection_refused\s*$/
+                )
+            )
+            #expect(try await lab.node.run("proxy", "logs", "nothing").errors.contains("no app named"))
+
+            var names: [String] = []
+            try await eventually("all three replicas listen") {
+                names.append(try await lab.curl("http://three.test/name"))
+                return Set(names).count == 3 ? true : nil
+            }
+            names = []
+            for _ in 0..<18 { names.append(try await lab.curl("http://three.test/name")) }
+            #expect(Set(names).count == 3 && names.dropFirst(3).elementsEqual(names.dropLast(3)), "\(names)")
+
+            let peer = try await lab.curl("http://web.test/peer")
+            async let pending = lab.curl("http://web.test/silent", "-m", "10")
+            let list = try await eventually("a request is in flight") {
+                let list = try await lab.node.sctl("proxy", "list")
+                return list.contains("under way") ? list : nil
+            }
+            #expect(list.contains(", 1 under way") && !list.contains(", 2 under way"), "\(list)")
+            _ = try await pending
+            #expect(try await stalled.hasSuffix("closed\n"), "incomplete headers time out")
+            #expect(try await lab.curl("http://web.test/peer") != peer, "idle connections to the app are closed")
+        }
+    }
+
+    @Test func trustedProxiesCanForwardRequests() async throws {
+        try await withLab(flags: ["--proxy-trusted-range", "127.0.0.9/32"]) { lab in
+            try await lab.deploy(
+                "web",
+                ["a.test": #""tls": true"#, "b.test": #""tls": true, "# + password(), "c.test": ""]
+            )
+            try await lab.waitFor("https://a.test/")
+            func forward(_ url: String, from address: String) async throws -> String {
+                try await lab.curl(
+                    url,
+                    "--interface",
+                    address,
+                    "-HX-Forwarded-Proto: https",
+                    "-HX-Forwarded-For: 203.0.113.7"
+                )
+            }
+            #expect(
+                try await forward("http://a.test/forwarded", from: "127.0.0.9")
+                    == "a.test https 203.0.113.7, 127.0.0.9 200"
+            )
+            #expect(try await forward("http://b.test/", from: "127.0.0.9") == " 401")
+            #expect(try await forward("http://a.test/", from: "127.0.0.8") == " 308")
+            #expect(try await forward("http://c.test/forwarded", from: "127.0.0.8") == "c.test http 127.0.0.8 200")
+            if try await lab.hasCaddy(minor: 8) {
+                let url = "https://a.test/forwarded"
+                #expect(try await lab.curl(url, "--haproxy-protocol", "--interface", "127.0.0.9").hasSuffix(" 200"))
+                let forged = "PROXY TCP4 203.0.113.7 127.0.0.1 1 80\r\nGET /forwarded HTTP/1.0\r\nHost: c.test\r\n\r\n"
+                #expect(try await lab.send(forged).contains("400 Bad Request"))
+            }
+
+            #expect(try await lab.send("GET /healthz HTTP/1.0\r\n\r\n").contains("200 OK"))
+            #expect(try await lab.curl("http://[2001:db8::1]/healthz") == "ok 200")
+            #expect(try await lab.curl("http://c.test/forwarded", "-HHost: c.test.") == "c.test http 127.0.0.1 200")
+            #expect(try await lab.curl("https://b.test/", "-HHost: b.test.:443") == " 401")
+        }
+    }
+
+    @Test func oneAppsSettingsCannotAffectAnother() async throws {
+        try await withLab { lab in
+            let password = try await password()
+            try await lab.deploy("any", ["*.lan": #""tls": "internal""#, "*.x.test": #""compress": true"#])
+            try await lab.deploy(
+                "shop",
+                ["shop.x.test": #""path": "/name""#, "safe.x.test": #""tls": true"#, "open.test": ""]
+            )
+            try await lab.waitFor("https://www.lan/")
+            try await lab.waitFor("http://shop.x.test/name")
+            // The wildcard gets neither the other paths of a host nor its plain HTTP requests.
+            #expect(try await lab.curl("http://shop.x.test/").hasSuffix(" 404"))
+            #expect(try await lab.curl("http://safe.x.test/") == " 308")
+
+            // These directives are valid only as long as a file exists.
+            try await TemporaryDirectory.with { directory in
+                let file = try await TestAuthority(directory: directory).certificate
+                try await ChildProcess.check("chmod", ["a+rX", directory, file])
+                let lines = [
+                    "reverse_proxy /x 127.0.0.1:1 {", "transport http {", "tls_trusted_ca_certs \(file)", "}", "}",
+                ]
+                let directives = #""caddy": \#(lines)"#
+                try await lab.deploy("fragile", ["fragile.test": directives])
+                try await lab.waitFor("http://fragile.test/")
+                try FileManager.default.removeItem(atPath: file)
+                let refused = try await lab.deploy("late", ["late.test": directives])
+                #expect(refused.status != 0 && refused.errors.contains(file), "\(refused)")
+            }
+            let locked = try await lab.deploy("shop", ["open.test": password])
+            #expect(locked.status == 0 && !locked.errors.contains("fragile"), "\(locked)")
+            try await lab.waitFor("http://open.test/", status: 401)
+            #expect(try await lab.curl("http://fragile.test/").hasSuffix(" 503"))
+            #expect(try await lab.node.run("cluster", "health").errors.contains("app fragile answers 503"))
+        }
+    }
+
+    @Test func aPasswordThatIsNotLoadedClosesTheHost() async throws {
+        try await TemporaryDirectory.with { directory in
+            let roots = try await TestAuthority(directory: directory).certificate
+            try await withLab(flags: ["--proxy-acme-roots", roots]) { lab in
+                let password = try await password()
+                try await lab.deploy(
+                    "web",
+                    ["a.test": "", "b.test": "", "c.test": #""compress": true"#, "open.test": ""]
+                )
+                try await lab.waitFor("http://c.test/")
+                // Without this file Caddy rejects every configuration, and no app is to blame.
+                try FileManager.default.moveItem(atPath: roots, toPath: "\(roots).away")
+                let deploy = try await lab.deploy(
+                    "web",
+                    [
+                        "a.test": password, "b.test": "", "b.test": #""path": "/admin", "# + password,
+                        "c.test": password,
+                        "open.test": "",
+                    ]
+                )
+                #expect(deploy.errors.contains("previous configuration"), "\(deploy)")
+                let urls = ["http://a.test/", "http://b.test/admin", "http://c.test/"]
+                for url in urls { try await lab.waitFor(url, status: 503) }
+                try await lab.waitFor("http://open.test/")
+
+                try FileManager.default.moveItem(atPath: "\(roots).away", toPath: roots)
+                try await lab.node.sctl("proxy", "reload")
+                for url in urls { try await lab.waitFor(url, status: 401) }
+                try await lab.waitFor("http://b.test/")
+            }
+        }
+    }
+
+    @Test func caddyHasNoRightsOfRoot() async throws {
+        try await withLab { lab in
+            let node = lab.node
+            // Directives stand in for an attacker who controls Caddy.
+            let callAPI =
+                #""caddy": ["reverse_proxy /api unix/\#(node.stateDirectory)/stellar.sock", "file_server /etc/* {", "root /", "}"]"#
+            try await lab.deploy("web", ["web.test": callAPI])
+            try await lab.waitFor("http://web.test/")
+            #expect(try await lab.curl("http://web.test/etc/passwd").hasSuffix(" 200"))
+            #expect(try await !lab.curl("http://web.test/etc/shadow").hasSuffix(" 200"))
+            #expect(try await lab.curl("http://web.test/api").contains("does not accept connections"))
+            let pid = try String(contentsOfFile: "\(node.stateDirectory)/proxy/caddy.pid", encoding: .utf8).prefix {
+                $0 != " "
+            }
+            let status = try await ChildProcess.check("cat", ["/proc/\(pid)/status"])
+            // Bit 10 is CAP_NET_BIND_SERVICE.
+            for line in ["Uid:\t65525\t65525", "CapPrm:\t0000000000000400", "NoNewPrivs:\t1"] {
+                #expect(status.contains(line), "\(status)")
+            }
+        }
+    }
+}
