@@ -1,4 +1,4 @@
-import Glibc
+import NIOCore
 import StellarCore
 import StellarGossip
 
@@ -199,8 +199,10 @@ extension String {
     fileprivate var isCIDRRange: Bool {
         let parts = split(whereSeparator: { $0 == "/" })
         guard parts.count == 2, let length = UInt8(parts[1]), self == "\(parts[0])/\(length)" else { return false }
-        var address = in6_addr()
-        return inet_pton(AF_INET, String(parts[0]), &address) == 1 && length <= 32
-            || inet_pton(AF_INET6, String(parts[0]), &address) == 1 && length <= 128
+        switch try? SocketAddress(ipAddress: String(parts[0]), port: 0) {
+        case .v4: return length <= 32
+        case .v6: return length <= 128 && !contains("%")
+        default: return false
+        }
     }
 }

@@ -1,5 +1,6 @@
 import CStellarLinux
 import Glibc
+import NIOCore
 import StellarCore
 
 /// Queries the node's nameserver from a container's network namespace, so that the query passes through the host's firewall.
@@ -40,12 +41,8 @@ package enum ContainerDNSCheck {
         )
         defer { close(socket) }
         _ = CStellar_socket_timeout(socket, timeoutMilliseconds)
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_port = UInt16(53).bigEndian
-        address.sin_addr.s_addr = server.rawValue.bigEndian
-        let status = withUnsafeBytes(of: address) {
-            connect(socket, $0.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t($0.count))
+        let status = try SocketAddress(ipAddress: "\(server)", port: 53).withSockAddr { address, size in
+            connect(socket, address, socklen_t(size))
         }
         guard status == 0 else { return false }
         var byte: UInt8 = 0
