@@ -21,7 +21,7 @@ struct PrivilegePolicy: Sendable {
         found += service.sysctls.keys.filter { name in Self.spoofing.contains { name.contains($0) } }.sorted().map {
             "the sysctl \($0)"
         }
-        // The proxy runs as root, and could call the API for it.
+        // Directives can read the keys of all certificates, and reach any address from the node.
         if service.endpoints.contains(where: { !($0.http?.directives ?? []).isEmpty }) {
             found.append("directives of the proxy")
         }
