@@ -11,6 +11,7 @@ struct ClientCallState {
     var machine: ClientStreamMachine
     let expectsSingleResponse: Bool
     let waitsForReady: Bool
+    var deadline: NIODeadline?
     /// It only waits for a connection, and sends nothing.
     var isConnectOnly = false
     /// nil while the call waits for a connection.

@@ -85,6 +85,7 @@ final class ClientCore: LoopMailboxReceiver {
             request: request,
             expectsSingleResponse: call.expectsSingleResponse,
             waitsForReady: call.options.waitForReady,
+            deadline: call.deadline,
             now: .now()
         )
     }

@@ -40,7 +40,12 @@ extension ClientMachine {
             refused(stream, on: id, RPCError(.unavailable, "the server refuses new calls on the connection"), now: now)
         case .reset(let stream, let code):
             guard let call = connections.values[index].streams[stream] else { return }
-            change(call) { $0.receive(reset: code) }
+            // Newer versions of grpc-go (containerd 2) cancel the stream at its deadline, which can arrive before our timer fires.
+            if code == .cancel, let deadline = calls[call]?.deadline, deadline <= now {
+                change(call) { $0.fail(RPCError(.deadlineExceeded, "the deadline passed"), reset: nil) }
+            } else {
+                change(call) { $0.receive(reset: code) }
+            }
         case .closed(let stream, let code):
             // Below zero the client would exceed the peer's limit of streams.
             assert(connections.values[index].openStreams > 0, "a stream closes once, after it opened")

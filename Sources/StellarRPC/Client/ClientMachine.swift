@@ -74,6 +74,7 @@ package struct ClientMachine {
         request: ByteBuffer?,
         expectsSingleResponse: Bool,
         waitsForReady: Bool,
+        deadline: NIODeadline? = nil,
         now: NIODeadline
     ) {
         var call = ClientCallState(
@@ -81,6 +82,7 @@ package struct ClientMachine {
             expectsSingleResponse: expectsSingleResponse,
             waitsForReady: waitsForReady
         )
+        call.deadline = deadline
         if let request {
             call.retain(request, limit: configuration.replayBufferLimit)
             call.isSendingFinished = true

@@ -58,6 +58,26 @@ import Testing
         )
     }
 
+    /// containerd 2 ends the wait for a container this way when its grace period is over.
+    @Test(arguments: [(9, RPCCode.cancelled), (10, .deadlineExceeded)])
+    func aCancelAtTheDeadlineMeansThatItPassed(seconds: Int, code: RPCCode) {
+        var machine = Self.machine()
+        machine.start(
+            1,
+            request: Self.request,
+            expectsSingleResponse: true,
+            waitsForReady: false,
+            deadline: Self.start + .seconds(10),
+            now: Self.start
+        )
+        machine.receive(.settings(maxConcurrentStreams: 100), from: 1, now: Self.start)
+        machine.receive(.reset(1, .cancel), from: 1, now: Self.start + .seconds(Int64(seconds)))
+        let codes = machine.effects().compactMap { effect -> RPCCode? in
+            if case .end(_, let error, _) = effect { error?.code } else { nil }
+        }
+        #expect(codes == [code])
+    }
+
     @Test func aConnectEndsWithoutAStream() {
         var machine = Self.machine()
         machine.connect(1, waitsForReady: false, now: Self.start)
