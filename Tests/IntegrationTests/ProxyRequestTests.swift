@@ -116,7 +116,7 @@ struct ProxyRequestTests {
             #expect(try await lab.curl("http://slow.test/silent").contains("did not respond in time"))
             for options in ["-G", "-HTransfer-Encoding: chunked"] {
                 let refused = try await lab.curl("http://deaf.test/", options, "-d", "x")
-                #expect(refused.hasSuffix(" 502") && refused.contains("does not accept connections"), "\(refused)")
+                #expect(refused.hasSuffix(" 502") && refused.contains("could not connect"), "\(refused)")
             }
 
             let log = try await lab.node.sctl("proxy", "logs", "web")
@@ -158,7 +158,7 @@ struct ProxyRequestTests {
         try await withLab(flags: ["--proxy-trusted-range", "127.0.0.9/32"]) { lab in
             try await lab.deploy(
                 "web",
-                ["a.test": #""tls": true"#, "b.test": #""tls": true, "# + password(), "c.test": ""]
+                ["a.test": #""tls": true"#, "b.test": #""tls": true, "# + password(), "c.test": "", "10.0.0.1": ""]
             )
             try await lab.waitFor("https://a.test/")
             func forward(_ url: String, from address: String) async throws -> String {
@@ -185,6 +185,7 @@ struct ProxyRequestTests {
             }
 
             #expect(try await lab.send("GET /healthz HTTP/1.0\r\n\r\n").contains("200 OK"))
+            #expect(try await lab.curl("http://10.0.0.1/healthz") == "ok 200", "no app takes over the check")
             #expect(try await lab.curl("http://[2001:db8::1]/healthz") == "ok 200")
             #expect(try await lab.curl("http://c.test/forwarded", "-HHost: c.test.") == "c.test http 127.0.0.1 200")
             #expect(try await lab.curl("https://b.test/", "-HHost: b.test.:443") == " 401")
@@ -256,6 +257,10 @@ struct ProxyRequestTests {
                 try await lab.node.sctl("proxy", "reload")
                 for url in urls { try await lab.waitFor(url, status: 401) }
                 try await lab.waitFor("http://b.test/")
+                for path in ["/admin/../x", "/admin/..%2fx", "/admin/%2e%2e/x", "/x/..;/admin", "/x%5c..%5cadmin"] {
+                    #expect(try await lab.curl("http://b.test\(path)", "--path-as-is").hasSuffix(" 400"), "\(path)")
+                }
+                #expect(try await lab.curl("http://b.test/a..b/.well-known/x").hasSuffix(" 200"))
             }
         }
     }
@@ -270,7 +275,7 @@ struct ProxyRequestTests {
             try await lab.waitFor("http://web.test/")
             #expect(try await lab.curl("http://web.test/etc/passwd").hasSuffix(" 200"))
             #expect(try await !lab.curl("http://web.test/etc/shadow").hasSuffix(" 200"))
-            #expect(try await lab.curl("http://web.test/api").contains("does not accept connections"))
+            #expect(try await lab.curl("http://web.test/api").contains("could not connect"))
             let pid = try String(contentsOfFile: "\(node.stateDirectory)/proxy/caddy.pid", encoding: .utf8).prefix {
                 $0 != " "
             }

@@ -168,6 +168,13 @@ struct ProxyTests {
                 let (count, failures) = try await visitor.stop()
                 #expect(count > 50 && failures == [], "\(visitor.node.name): \(count) requests: \(failures)")
             }
+
+            // A proxy without its daemon cannot get new settings, and the deploy says so.
+            second.kill()
+            let compressed = Self.app("other", image, host: "other.test", replicas: 0)
+                .replacing(#""tls": false"#, with: #""compress": true"#)
+            let deploy = try await first.run("apps", "create", "-f", first.file("other.json", compressed))
+            #expect(deploy.errors.contains("warning: \(second.name): no response"), "\(deploy)")
         }
     }
 

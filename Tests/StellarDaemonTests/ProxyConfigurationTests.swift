@@ -169,16 +169,17 @@ import Testing
     @Test func theAccessLogIsFollowedAcrossPartialLinesAndRotation() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/\(AccessLog.file)"
-            var log = AccessLog(directory: directory)
+            let log = AccessLog(directory: directory)
             func next() -> [String] { log.readNewLines().map { String(decoding: $0, as: UTF8.self) } }
             #expect(next() == [])
             try TemporaryDirectory.write("one\ntw".utf8, to: path)
             #expect(next() == ["one"])
             try TemporaryDirectory.write("one\ntwo\n".utf8, to: path)
             #expect(next() == ["two"])
+            try TemporaryDirectory.write("one\ntwo\nlast\n".utf8, to: path)
             rename(path, "\(path).old")
             try TemporaryDirectory.write("a longer third line\n".utf8, to: path)
-            #expect(next() == ["a longer third line"])
+            #expect(next() == ["last", "a longer third line"])
         }
     }
 }

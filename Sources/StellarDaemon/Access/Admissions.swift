@@ -186,8 +186,8 @@ final class Admissions: Sendable {
         guard name != identity.own.name, ![.alive, .suspect].contains(await state(name)) else {
             throw AccessError(
                 .alreadyExists,
-                "there is a live node named \(name); if this host takes its place, it is admitted when the other one is dead, or else "
-                    + "give it another name with --node-name"
+                "there is a live node named \(name); choose another name with --node-name, or, to replace that node, stop it "
+                    + "and then approve this host with sctl cluster admit"
             )
         }
     }
@@ -297,7 +297,7 @@ final class Admissions: Sendable {
         guard let (id, host) = found.first(where: { $0.value.code.matches(code) }) else {
             throw AccessError(
                 .invalidArgument,
-                "the code of \(name) is another one; if its log shows \(code), someone is between the two: do not admit it"
+                "the code does not match the request from \(name); if that host's log does show \(code), its connection is being intercepted, so do not admit it"
             )
         }
         waiting.withLock { $0[id]?.isAdmitted = true }

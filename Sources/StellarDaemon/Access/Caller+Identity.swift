@@ -34,7 +34,7 @@ extension Caller {
         guard targets.isEmpty || !targets.allSatisfy(covers) else { return }
         throw AccessError(
             .permissionDenied,
-            "\(identity) is limited to the apps \(identity.apps.joined(separator: ", ")); name one of them"
+            "\(identity) is limited to the apps \(identity.apps.joined(separator: ", ")); this command must name one of these apps"
         )
     }
 }

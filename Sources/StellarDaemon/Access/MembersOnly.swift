@@ -33,7 +33,7 @@ struct MembersOnly: RPCAuthorizer {
         guard role.includes(needed) else {
             throw RPCError(
                 .permissionDenied,
-                "\(method.name) needs the role \(needed.rawValue), and the caller has \(role.rawValue)"
+                "this call (\(method.name)) needs the role \(needed.rawValue), but you have the role \(role.rawValue)"
             )
         }
     }

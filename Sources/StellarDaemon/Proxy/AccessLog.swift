@@ -5,7 +5,7 @@ import StellarSystem
 import SwiftProtobuf
 
 /// Reads Caddy's access log, which has one line of JSON for each request.
-struct AccessLog {
+final class AccessLog {
     static let file = "access.log"
     /// Caddy rotates the file at 10 MB.
     private static let maximumBytes = 11 << 20
@@ -15,26 +15,43 @@ struct AccessLog {
     private static let maximumPathLength = 1024
 
     private let directory: String
-    private var inode: ino_t = 0
+    /// The open file, or -1. It stays open so that its last lines can still be read after a rotation.
+    private var descriptor: Int32 = -1
     private var offset: off_t = 0
 
     init(directory: String) { self.directory = directory }
 
+    deinit { if descriptor >= 0 { close(descriptor) } }
+
     /// Returns the complete lines that were added since the previous call. The first call returns all lines of the current file.
-    mutating func readNewLines() -> [ArraySlice<UInt8>] {
-        let opened = DirectoryOwner.access(directory) { open("\($0)/\(Self.file)", O_RDONLY | O_NONBLOCK | O_CLOEXEC) }
-        guard let descriptor = opened, descriptor >= 0 else { return [] }
-        defer { close(descriptor) }
-        var status = stat()
-        guard fstat(descriptor, &status) == 0 else { return [] }
-        if status.st_ino != inode || status.st_size < offset { offset = 0 }
-        inode = status.st_ino
-        offset = max(offset, status.st_size - off_t(Self.maximumBytes))
-        var bytes = [UInt8](repeating: 0, count: Int(status.st_size - offset))
+    func readNewLines() -> [ArraySlice<UInt8>] {
+        let current =
+            DirectoryOwner.access(directory) { open("\($0)/\(Self.file)", O_RDONLY | O_NONBLOCK | O_CLOEXEC) } ?? -1
+        let lines = readToEnd()
+        guard current >= 0 else { return lines }
+        guard Self.status(of: current)?.st_ino != Self.status(of: descriptor)?.st_ino else {
+            close(current)
+            return lines
+        }
+        if descriptor >= 0 { close(descriptor) }
+        descriptor = current
+        offset = 0
+        return lines + readToEnd()
+    }
+
+    private func readToEnd() -> [ArraySlice<UInt8>] {
+        guard let size = Self.status(of: descriptor)?.st_size else { return [] }
+        offset = max(size < offset ? 0 : offset, size - off_t(Self.maximumBytes))
+        var bytes = [UInt8](repeating: 0, count: Int(size - offset))
         let count = pread(descriptor, &bytes, bytes.count, offset)
         guard count > 0, let end = bytes[..<count].lastIndex(of: UInt8(ascii: "\n")) else { return [] }
         offset += off_t(end + 1)
         return bytes[..<end].split(separator: UInt8(ascii: "\n"))
+    }
+
+    private static func status(of descriptor: Int32) -> stat? {
+        var status = stat()
+        return fstat(descriptor, &status) == 0 ? status : nil
     }
 
     /// Parses a line. Returns nil if it is not an access log entry.
@@ -51,7 +68,12 @@ struct AccessLog {
         let host = (request["host"]?.scalar ?? "").lowercased()
         entry.host = host.hasPrefix("[") ? host : host.prefix { $0 != ":" }.split(separator: ".").joined(separator: ".")
         // Query strings often contain tokens, and the `view` role can read this log.
-        entry.path = String((request["uri"]?.scalar ?? "").prefix { $0 != "?" }.prefix(maximumPathLength))
+        var path = (request["uri"]?.scalar ?? "").prefix { $0 != "?" }
+        // A request may have a whole URL as its target (RFC 9112, section 3.2.2).
+        if !path.hasPrefix("/"), let scheme = path.firstRange(of: "://") {
+            path = path[scheme.upperBound...].drop { $0 != "/" }
+        }
+        entry.path = String(path.prefix(maximumPathLength))
         entry.status = root["status"]?.scalar.flatMap { UInt32($0) } ?? 0
         entry.bytes = root["size"]?.scalar.flatMap { UInt64($0) } ?? 0
         entry.duration = Google_Protobuf_Duration(clamping: duration(root["duration"]) ?? .zero)

@@ -17,6 +17,11 @@ extension CaddyConfiguration {
         var isSecure = false
         /// In matching order.
         var routes: [Route] = []
+
+        /// Whether the path of a request can decide if it needs a password.
+        var restrictsAccessByPath: Bool {
+            routes.contains { !$0.place.path.isEmpty } && routes.contains(where: \.restrictsAccess)
+        }
     }
 
     struct Route: Sendable, Hashable {
@@ -25,6 +30,8 @@ extension CaddyConfiguration {
         var options: Endpoint.HTTP?
         /// ``Endpoint/HTTP/directives``, converted to Caddy routes.
         var directives: JSONNode?
+
+        var restrictsAccess: Bool { options?.restrictsAccess ?? true }
     }
 
     /// A certificate chain and its private key, in PEM. The daemon reads the files, because Caddy's user usually cannot.
@@ -78,7 +85,7 @@ extension CaddyConfiguration.Apps {
     /// The hosts whose password or directives are not in effect while Caddy runs with `loaded` instead of this value.
     func unprotectedHosts(in loaded: Self) -> Set<String> {
         let active = Set(loaded.hosts.flatMap(\.routes))
-        let missing = hosts.flatMap(\.routes).filter { $0.options?.restrictsAccess != false && !active.contains($0) }
+        let missing = hosts.flatMap(\.routes).filter { $0.restrictsAccess && !active.contains($0) }
         return Set(missing.map(\.place.host))
     }
 }

@@ -170,7 +170,7 @@ struct CaddyConfiguration: Sendable, Hashable {
     }
 
     private func publicServer(isTLS: Bool) -> JSONNode {
-        var routes = [Self.normalizeHost]
+        var routes = [Self.normalizeHost, CaddyPages.healthByAddress]
         if !version.retriesRequestBodies { routes.append(CaddyReverseProxy.bufferSmallBody) }
         if !isTLS, !trustedProxies.isEmpty {
             // A trusted proxy that has terminated TLS must not be redirected to HTTPS, or its client would loop.
@@ -230,10 +230,11 @@ struct CaddyConfiguration: Sendable, Hashable {
     private func appRoutes(isTLS: Bool) -> [JSONNode] {
         let challenge = isTLS ? [] : [acmeChallenge]
         let listed = apps.hosts.map { host in
+            let pathCheck = host.restrictsAccessByPath ? [CaddyPages.rejectAmbiguousPath] : []
             let routes =
                 host.isSecure && !isTLS
                 ? challenge + [CaddyPages.redirect(httpsPort: httpsPort)]
-                : host.routes.map { route($0, host: host.name) } + [CaddyPages.unknownPath]
+                : pathCheck + host.routes.map { route($0, host: host.name) } + [CaddyPages.unknownPath]
             return JSONNode.route([.subroute(routes)], match: .dictionary([("host", .texts([host.name]))]))
         }
         let name = ProxyNames.name(of: "{http.request.host}", isTLS ? "https" : "http")

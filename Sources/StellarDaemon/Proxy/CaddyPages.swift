@@ -2,11 +2,26 @@ import StellarCore
 
 /// The responses that the proxy sends itself, as Caddy routes.
 enum CaddyPages {
-    /// For a host name that no app serves. Load balancers check `/healthz` by a node's address, so they arrive here too.
+    /// For a host name that no app serves. A load balancer may check `/healthz` with any such name.
     static let unknownHost: [JSONNode] = [
-        .route([response(200, body: "ok\n")], match: .paths(["/healthz"])),
+        .route([healthy], match: .paths(["/healthz"])),
         page(404, "No app serves this host name.", error: "destination_not_found"),
     ]
+
+    /// Answers a load balancer's check by IPv4 address, even if an app uses that address as its host.
+    static let healthByAddress = JSONNode.route(
+        [.subroute([.route([healthy], match: .header("Host", matching: #"^[\d.:]+$"#))])],
+        match: .paths(["/healthz"])
+    )
+    private static let healthy = response(200, body: "ok\n")
+
+    /// Rejects paths with `.` or `..` segments. Caddy chooses a route by the resolved path but forwards the original, so
+    /// `/admin/../x` would skip the password of `/admin` and still reach an app's `/admin/*` handler.
+    static let rejectAmbiguousPath = JSONNode.route(
+        [.subroute([page(400, "The path must not contain . or .. segments.", error: "http_request_denied")])],
+        match: .expression(#"{http.request.uri.path}.matches('[/\\x5c][.][.]?([/\\x5c;]|$)')"#)
+    )
+
     static let unknownPath = page(404, "No app serves this path.", error: "destination_not_found")
     static let unavailable = page(
         503,
@@ -31,7 +46,7 @@ enum CaddyPages {
             ("\(status) == 503", unavailable),
             (
                 "\(status) in [502, 504] && \(message).startsWith('dial ')",
-                page(502, "The app does not accept connections.", error: "connection_refused")
+                page(502, "The proxy could not connect to the app.", error: "connection_refused")
             ),
             (
                 "\(status) == 502",

@@ -6,9 +6,9 @@ import StellarRPC
 import StellarStore
 import StellarSystem
 
-/// This node's proxy: keeps Caddy running while an app has an HTTP endpoint, and writes down which replicas each host has.
+/// Supervises this node's proxy: runs Caddy while any app has an HTTP endpoint, and publishes each host's replicas to it.
 ///
-/// Without such an endpoint no process runs. The processes go on while the daemon does not run.
+/// The proxy's processes keep serving while the daemon is stopped.
 actor NodeProxy {
     struct Settings: Sendable {
         var httpPort: Int
@@ -16,11 +16,10 @@ actor NodeProxy {
         /// The CIDR ranges of the CDNs and load balancers in front of this node.
         var trustedProxies: [String]
         var authority: ACMEAuthority
-        /// How long a replica has to accept a connection when somebody lists them.
+        /// The connect timeout of `sctl proxy list`.
         var probeLimit: Duration
     }
 
-    /// What the proxy does, for people.
     enum Status: Sendable, Hashable {
         /// No app has an HTTP endpoint.
         case unused
@@ -28,9 +27,9 @@ actor NodeProxy {
         case failed(String)
     }
 
-    /// How often to look whether its processes run.
+    /// How often the proxy's processes are checked.
     static let period = Duration.seconds(2)
-    /// How long after a refused configuration it is tried again.
+    /// How long to wait before loading a rejected configuration again.
     private static let refusalPause = Duration.seconds(30)
 
     nonisolated let settings: Settings
@@ -40,28 +39,25 @@ actor NodeProxy {
     private let certificates: SharedCertificates
     private let logger: Logger
 
-    /// What it serves.
     private(set) var routes = ProxyRoutes([])
-    /// The records that ``routes`` are made from; nil where they or their files are not up to date.
+    /// The app versions that ``routes`` was built from; nil while the routes or their files are out of date.
     private var basis: [String: AppVersion]?
-    /// Where the replicas are, as the proxy reads it.
     private var files: ProxyFiles
-    /// Why it does not have the newest replicas.
+    /// Why ``files`` could not be written.
     private var unwritten: String?
-    /// What its configuration has of apps; nil while it does not run.
+    /// The apps' settings in the running Caddy; nil if it is not running.
     private var loaded: CaddyConfiguration.Apps?
-    /// What it refused, why, and when it is tried again.
+    /// The last configuration that failed to load, the error, and the time of the next attempt.
     private var refused: (apps: CaddyConfiguration.Apps, reason: String, next: ContinuousClock.Instant)?
-    /// What people wrote, as far as Caddy takes it.
     private var checked = CheckedSettings()
     private var log: CaddyLog
-    /// Held while it finds out what is new.
+    /// Held while the routes and their files are updated.
     private let updates = KeyedLock<Int>()
-    /// Held while Caddy gets a configuration.
+    /// Held while Caddy loads a configuration.
     private let turn = KeyedLock<Int>()
     private var isStarting = false
     private var isStopped = false
-    /// How often in a row a Caddy gave no response.
+    /// The number of consecutive checks that Caddy did not answer.
     private var silence: (caddy: DetachedProcess, count: Int)?
     private(set) var status = Status.unused
     private var backoff = CaddyBackoff()
@@ -120,7 +116,7 @@ actor NodeProxy {
         return (used + others).sorted { $0.host < $1.host }
     }
 
-    /// Follows apps and replicas until cancelled. The proxy goes on.
+    /// Follows apps and replicas until cancelled. The proxy keeps running afterwards.
     func run() async {
         // The storage must belong to Caddy's user before certificates are written to it. Starting Caddy reports any error.
         try? parts.user.prepare()
@@ -139,7 +135,7 @@ actor NodeProxy {
             }
             group.addTask {
                 let news = self.certificates.news()
-                // Those of people are there before their app, so that nobody orders another one.
+                // Sync uploaded certificates first, so that ACME does not issue duplicates.
                 _ = await self.certificates.synchronize(only: .added)
                 for await _ in news {
                     _ = await self.certificates.synchronize(only: .added)
@@ -149,7 +145,7 @@ actor NodeProxy {
         }
     }
 
-    /// Its errors are in the daemon's log, too.
+    /// Copies Caddy's errors to the daemon's log.
     private func passOnErrors() {
         for entry in log.news() {
             let details = ["reason": entry.error, "host": entry.host].filter { !$0.value.isEmpty }
@@ -157,7 +153,7 @@ actor NodeProxy {
         }
     }
 
-    /// Gives the proxy a change of apps or replicas.
+    /// Applies a change of apps or replicas.
     private func follow() async {
         if await !updates.withUncancelledLock(0, { self.writeReplicas() }) { await update() }
     }
@@ -169,10 +165,10 @@ actor NodeProxy {
         return (try? files.replace(changed)) != nil
     }
 
-    /// Compares everything, and gives the proxy what has changed.
+    /// Recomputes all routes and applies the differences.
     func update() async {
         let wasUsed = !routes.routes.isEmpty
-        // One after the other: the one that began first must not bring back what it saw.
+        // The lock keeps a slow update from overwriting a newer one.
         guard await updates.withUncancelledLock(0, { await self.writeNewest() }) else { return }
         guard wasUsed, !routes.routes.isEmpty else { return await keepRunning() }
         if loaded != nil { await loadIfNew() }
@@ -236,11 +232,8 @@ actor NodeProxy {
                 // Without replicas these hosts answer 503, rather than serve pages without their password.
                 let unprotected = checked.apps.unprotectedHosts(in: loaded)
                 for host in unprotected { replicas[host] = [] }
-                for route in (loaded.hosts + checked.apps.hosts).filter({ unprotected.contains($0.name) }).flatMap(
-                    \.routes
-                ) {
-                    replicas[ProxyTable.file(ofRoute: route.place.key)] = []
-                }
+                let hosts = (loaded.hosts + checked.apps.hosts).filter { unprotected.contains($0.name) }
+                for route in hosts.flatMap(\.routes) { replicas[ProxyTable.file(ofRoute: route.place.key)] = [] }
             }
             try files.write(replicas, secure: new.secure, keepsOthers: !isLoaded)
             unwritten = nil

@@ -66,13 +66,19 @@ struct ProxyService: Sendable {
         let isServed = new.apps.contains(app)
         let reloads = !old.routes.isEmpty && !new.routes.isEmpty && !old.hasSameSettings(as: new)
         guard isServed || reloads else { return [] }
-        let others = await cluster.nodes().filter(\.isReachable)
-        async let remote = cluster.clients.call(others, limit: Self.applyLimit + .seconds(1)) {
+        let members = await cluster.nodes().filter { !$0.address.isEmpty }
+        async let remote = cluster.clients.call(members.filter(\.isReachable), limit: Self.applyLimit + .seconds(1)) {
             try await $0.proxy.status(app: app)
         }
         var statuses = [cluster.own.id: try? await status(app: app)].compactMapValues { $0 }
         for (node, result) in await remote { statuses[node.id] = try? result.get() }
         var nodes: [String: [String]] = [:]
+        // Caddy keeps running without its daemon.
+        for member in members where reloads && statuses[member.id] == nil {
+            let text =
+                "no response; until its daemon is back, its proxy may serve the app without the new settings or passwords"
+            nodes[text, default: []].append(member.id)
+        }
         for (node, status) in statuses {
             if isServed, !status.reason.isEmpty {
                 let prefix = status.proxyState == .failed ? "the proxy is not running: " : ""
@@ -96,7 +102,7 @@ struct ProxyService: Sendable {
                 "the proxy serves no app named \"\(request.app.prefix(64))\"; list its apps with: sctl proxy status"
             )
         }
-        var log = AccessLog(directory: proxy.parts.logDirectory)
+        let log = AccessLog(directory: proxy.parts.logDirectory)
         var limit = Int(request.last)
         while true {
             let routes = await proxy.routes

@@ -52,7 +52,7 @@ struct ClusterAccessGrant: Verb {
         }
         console.writeOut(LoginFile.text(response))
         console.note(
-            "this file is all that one needs to be \(role.rawValue) of the cluster; use it with: sctl login FILE"
+            "Anyone with this file has the role \(role.rawValue) in the cluster. Keep it secret. To use it: sctl login FILE"
         )
     }
 }

@@ -25,7 +25,7 @@ struct ClusterRemove: Verb {
     func run() async throws {
         try await withClient { client in
             try await client.access.removeNode(node)
-            console.note("\(node) is refused from now on; the others have a new gossip key")
+            console.note("Removed node \(node). The remaining nodes refuse it and have a new gossip key.")
             let end = ContinuousClock.now + Self.limit
             while true {
                 do {
