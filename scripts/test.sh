@@ -132,7 +132,7 @@ export NO_COLOR=1
 tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel)
 # Parts that take about equally long. The two runs of the proxy tests are one part: they take turns.
 proxy='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder)Tests'
-with_newest="$proxy|^IntegrationTests\.(NewestPrograms|Readme)Tests"
+with_newest="$proxy|^IntegrationTests\.(NewestPrograms|Readme)Tests|^StellarDaemonTests\.ProxyConfigurationTests"
 apps='^IntegrationTests\.((App[A-Za-z]*|Address|Store|Stranger)FaultTests)'
 clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests)'
 services='^IntegrationTests\.(HealingOnNodes|ExampleApp|ContainerSecurity|AccessAttack|Tutorial|Port|Rollout|Volume)Tests'

@@ -30,15 +30,19 @@ struct NewestProgramsTests {
             try await eventually("the page is served") {
                 try await node.request("https://web.test/hostname") == "web.page.0" ? true : nil
             }
-            let running = try await executables(ofProcessesUsing: node.directory)
+            let running = try await executables(of: node)
             for name in ["caddy", "containerd", "containerd-shim-runc-v2"] {
                 #expect(running.filter { $0.hasSuffix("/\(name)") } == ["\(newest)/usr/bin/\(name)"], "\(running)")
             }
         }
     }
 
-    private func executables(ofProcessesUsing directory: String) async throws -> Set<String> {
-        let pids = try await ChildProcess.check("pgrep", ["-f", "\(directory)/"]).split(separator: "\n")
+    private func executables(of node: StellarCluster.Node) async throws -> Set<String> {
+        // Caddy's arguments do not name the node's directory.
+        let caddy = try String(contentsOfFile: "\(node.stateDirectory)/proxy/caddy.pid", encoding: .utf8).prefix {
+            $0 != " "
+        }
+        let pids = try await ChildProcess.check("pgrep", ["-f", "\(node.directory)/"]).split(separator: "\n") + [caddy]
         return Set(pids.compactMap { try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/\($0)/exe") })
     }
 }

@@ -126,7 +126,7 @@ struct VolumeTests {
                 // It ignores the stop signal, and ends when it gets a file.
                 let command = "mkdir /data/part; until [ -e /end ]; do sleep 0.1; done"
                 let text = #"""
-                    {"name": "shop", "services": [{"name": "main", "image": "\#(image)", "stop_grace_period": "2m",
+                    {"name": "shop", "services": [{"name": "main", "image": "\#(image)", "stop_grace_period": "10m",
                         "update": {"min_healthy_time": "100ms"}, "volumes": [\#(volume)],
                         "process": {"args": ["sh", "-c", "\#(command)"]}}]}
                     """#
@@ -146,7 +146,8 @@ struct VolumeTests {
                 return result.errors.contains("another subpath") ? result.errors : nil
             }
             #expect(refusal.contains("shop.main.0"))
-            _ = try await host.run("exec", "shop.main.0", "--", "touch", "/end")
+            // sctl exec refuses a replica that is stopping. The command may be killed when the container exits.
+            _ = try? await host.containerd.ctr("tasks", "exec", "--exec-id", "end", "shop.main.0", "touch", "/end")
             try await eventually("a command gets the folder") {
                 try await host.run("run", "shop.main", "--", "ls", "/data").output.hasPrefix("file\n") ? true : nil
             }
