@@ -164,9 +164,10 @@ struct AppsOnNodesTests {
         }
     }
 
+    /// Its replicas stay on a dead node, however long a test takes.
     private static func app(_ image: String, replicas: Int, script: String = "sleep 1000") -> String {
         """
-        {"name": "demo", "services": [{"name": "main", "image": "\(image)", "replicas": \(replicas),
+        {"name": "demo", "services": [{"name": "main", "image": "\(image)", "replicas": \(replicas), "lost_after": "1h",
           "stop_grace_period": "0s", "process": {"args": ["sh", "-c", "\(script)"]}}]}
         """
     }

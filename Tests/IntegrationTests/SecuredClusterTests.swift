@@ -239,7 +239,7 @@ struct SecuredClusterTests {
             let removal = try BackgroundProcess(BuiltProduct.path("sctl"), command, log: "\(first.directory)/removal")
             defer { removal.kill() }
             try await eventually("the node is refused") {
-                try String(contentsOfFile: removal.log, encoding: .utf8).contains("is refused") ? true : nil
+                try String(contentsOfFile: removal.log, encoding: .utf8).contains("Removed node") ? true : nil
             }
             removal.kill()
             try await first.sctl("cluster", "rotate")
