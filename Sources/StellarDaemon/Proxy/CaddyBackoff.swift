@@ -5,13 +5,13 @@ struct CaddyBackoff: Sendable {
     static let stableTime = Duration.seconds(30)
 
     private var failures = 0
-    private var last: (reason: String, time: ContinuousClock.Instant)?
+    private var lastFailure: ContinuousClock.Instant?
     private var runningSince: ContinuousClock.Instant?
 
     /// Whether the delay has passed. It is zero after the first failure, and then doubles from one second.
     func allowsStart(now: ContinuousClock.Instant) -> Bool {
-        guard let last, failures > 1 else { return true }
-        return last.time.duration(to: now) >= min(.seconds(1 << min(failures - 2, 5)), Self.longestDelay)
+        guard let lastFailure, failures > 1 else { return true }
+        return lastFailure.duration(to: now) >= min(.seconds(1 << min(failures - 2, 5)), Self.longestDelay)
     }
 
     /// The last error, if Caddy exited repeatedly after starting and has not been stable since.
@@ -20,7 +20,7 @@ struct CaddyBackoff: Sendable {
     mutating func failed(_ reason: String, now: ContinuousClock.Instant) {
         if runningSince != nil, failures > 0 { crashLoop = reason }
         failures += 1
-        last = (reason, now)
+        lastFailure = now
         runningSince = nil
     }
 
