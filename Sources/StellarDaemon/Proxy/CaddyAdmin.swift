@@ -12,8 +12,14 @@ struct CaddyAdmin: Sendable {
 
     struct NoResponse: Error {}
 
-    /// Whether Caddy has loaded a configuration. It opens its admin socket before that, even if the load then fails.
-    func isConfigured() async -> Bool { (try? await get("/config/admin"))?["listen"] != nil }
+    /// The `@id` of the configuration's `admin` object.
+    static let objectID = "admin"
+
+    /// Whether Caddy has loaded a configuration successfully.
+    ///
+    /// Between a failed first load and its exit, Caddy still has its ports open and returns the rejected configuration from
+    /// `/config/`. It indexes `@id` fields only after a successful load.
+    func isConfigured() async -> Bool { (try? await get("/id/\(Self.objectID)"))?["listen"] != nil }
 
     /// The number of requests in flight, by replica.
     func requests() async throws -> [ProxyTarget: Int] {

@@ -36,7 +36,8 @@ struct CaddyConfiguration: Sendable, Hashable {
 
     var text: String {
         let admin: JSONNode = .dictionary([
-            ("listen", .text(CaddyUser.adminAddress)), ("config", .dictionary([("persist", .flag(false))])),
+            ("@id", .text(CaddyAdmin.objectID)), ("listen", .text(CaddyUser.adminAddress)),
+            ("config", .dictionary([("persist", .flag(false))])),
         ])
         return text(storage: "storage", adding: [("admin", admin), ("logging", logging)])
     }
