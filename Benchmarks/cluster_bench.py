@@ -88,7 +88,7 @@ def lists(directory, sctl):
         wait("it is back", lambda: alive() == len(all_nodes))
         times = []
         for victim in all_nodes[1:][-5:]:
-            # Until the others have connected to their companions again.
+            # Until the others have connected to their peerWatcher again.
             time.sleep(5)
             times.append(noticed(victim, all_nodes))
             subprocess.run([victim + "/start"], check=True)

@@ -44,10 +44,10 @@ git ls-files 'Sources/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]
     grep -v 'func node(_ view: NodeView)' | breach 'Apps use AppNode for this node as for any other'
 
 # Some folders import StellarRPC for its streams, its client or its certificates.
-edge='/(Services|Access|Cluster|Start|Errors)/|/RemoteNode.swift'
+edge='/(API|Access|Cluster|Startup|Errors)/|/RemoteNode.swift'
 mapfile -t domain < <(git ls-files 'Sources/StellarDaemon/*.swift' | grep -vE "$edge")
 grep -nE '\bRPCError\b' "${domain[@]}" |
-    breach 'a domain throws a DaemonError of its own; RPCError belongs to the edge (Services, Access, Cluster, Start, RemoteNode)'
+    breach 'a domain throws a DaemonError of its own; RPCError belongs to the edge (API, Access, Cluster, Startup, RemoteNode)'
 printf '%s\n' "${domain[@]}" | grep -vE '/(Replicas|Volumes|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
     xargs grep -nE '^import StellarRPC$' | breach 'this part of the daemon makes and serves no calls; it does not import StellarRPC'
 

@@ -21,8 +21,8 @@ struct BooksTests {
         _ database: Database,
         _ subnet: String? = "172.16.0.0/22",
         node: String = "n"
-    ) async throws -> AddressBook {
-        let book = AddressBook(store: try await ReplicatedStore.alone(database, node: node), database: database)
+    ) async throws -> IPAllocator {
+        let book = IPAllocator(store: try await ReplicatedStore.alone(database, node: node), database: database)
         try await book.load()
         if let subnet { try await book.use(try IPv4Subnet.parse(subnet)) }
         return book
@@ -157,11 +157,11 @@ struct BooksTests {
 
     @Test func slotFactKeepsItsStoredFormAndAnUnknownState() throws {
         let text = #"{"endpoints":[],"pid":0,"reason":"","restarts":0,"startedAt":0,"state":"running"}"#
-        let fact = SlotFact(SlotStatus(state: .running), endpoints: [])
+        let fact = ReplicaStatus(SlotStatus(state: .running), endpoints: [])
         #expect(String(decoding: fact.encoded, as: UTF8.self) == text)
-        #expect(SlotFact(Array(text.utf8)) == fact)
+        #expect(ReplicaStatus(Array(text.utf8)) == fact)
         let later = Array(text.replacing("running", with: "hibernating").utf8)
-        let unknown = try #require(SlotFact(later))
+        let unknown = try #require(ReplicaStatus(later))
         #expect(unknown.state == .unknown("hibernating") && unknown.words == "hibernating")
         #expect(unknown.encoded == later)
     }

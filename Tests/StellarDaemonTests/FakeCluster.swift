@@ -74,7 +74,7 @@ struct FakeClusterNode: Sendable {
                     problems: { ["\(name) is not well"] },
                     peers: { await cluster.nodes().filter { !$0.isSelf && $0.status == .alive } }
                 )
-                let peer = NodeShareService(cluster: cluster, health: health, runtime: runtime).service
+                let peer = PeerNodeService(cluster: cluster, health: health, runtime: runtime).service
                 let server = RPCServer(
                     services: [
                         ClusterService(cluster: cluster, health: health, runtime: runtime).service, health.service,

@@ -12,7 +12,7 @@ struct FakeDaemon: Sendable {
     var reconciler: Reconciler
     var apps: AppCoordinator
     var view: AppsView
-    var addresses: AddressBook
+    var addresses: IPAllocator
     var directory: ServiceDirectory
     /// The events of containerd.
     var signals: AsyncStream<RuntimeSignal>.Continuation
@@ -34,7 +34,7 @@ struct FakeDaemon: Sendable {
     ) async throws {
         let logger = FakeClusterNode.silent
         store = try await ReplicatedStore.alone(database, node: node.id)
-        addresses = AddressBook(store: store, database: database)
+        addresses = IPAllocator(store: store, database: database)
         try await addresses.load()
         try await addresses.use(try IPv4Subnet.parse("172.16.0.0/22"))
         directory = ServiceDirectory(store: store)
@@ -48,8 +48,8 @@ struct FakeDaemon: Sendable {
                 probes: host,
                 puller: ImagePuller(runtime: host)
             ),
-            book: LiveAppBook(store: store, logger: logger),
-            journal: JournalBook(database: database),
+            book: LiveAppCache(store: store, logger: logger),
+            journal: SlotJournal(database: database),
             addresses: addresses,
             directory: directory,
             awaitsOthers: awaitsOthers,
@@ -64,7 +64,7 @@ struct FakeDaemon: Sendable {
 
     func run() async {
         async let resumed: Void = apps.resume()
-        async let reported: Void = reconciler.reportFacts()
+        async let reported: Void = reconciler.reportStatus()
         await reconciler.run(events: events)
         _ = await (resumed, reported)
     }

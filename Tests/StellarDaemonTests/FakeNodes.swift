@@ -25,7 +25,7 @@ final class FakeNodes: Sendable {
 
         /// What is begun and not finished.
         var journal: [ContainerID: SlotOperation] {
-            get async throws { try await JournalBook(database: database).load() }
+            get async throws { try await SlotJournal(database: database).load() }
         }
     }
 

@@ -98,7 +98,7 @@ import Testing
 
     /// Other nodes that can be cut off.
     private final class Others: LeasePort {
-        let books = [LeaseBook(), LeaseBook()]
+        let books = [LeaseTable(), LeaseTable()]
         let isCut = Mutex(false)
 
         func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
@@ -108,7 +108,7 @@ import Testing
     }
 
     private static func leases(_ others: Others) -> Leases {
-        Leases(own: "a", book: LeaseBook(), others: others, nodes: { ["a", "b", "c"] })
+        Leases(own: "a", book: LeaseTable(), others: others, nodes: { ["a", "b", "c"] })
     }
 
     @Test(.timeLimit(.minutes(5))) func aLeaseThatCannotBeRenewedIsLostAfterHalfItsTerm() async throws {
@@ -140,7 +140,7 @@ import Testing
         )
         let leases = Leases(
             own: "a",
-            book: LeaseBook(clock: clock),
+            book: LeaseTable(clock: clock),
             others: others,
             nodes: { ["a", "b", "c"] },
             clock: clock

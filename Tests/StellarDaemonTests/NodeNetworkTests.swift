@@ -33,7 +33,7 @@ struct NodeNetworkTests {
             hasPeers: Bool = false,
             move: (@Sendable () async throws -> Void)? = nil
         ) async throws -> NodeNetwork {
-            let addresses = AddressBook(store: b, database: b.database)
+            let addresses = IPAllocator(store: b, database: b.database)
             try await addresses.load()
             let members = ["a", "b"].map { name in
                 ClusterMember(
@@ -215,8 +215,8 @@ struct NodeNetworkTests {
                 }
                 let second = try #require(Self.second)
                 try await pair.receiveClaim(second, of: "a")
-                let fact = NetworkFact(address: IPv4Address(10, 0, 0, 1), mode: .routes)
-                let key = NodeFacts.networkKey("a")
+                let fact = NetworkStatus(address: IPv4Address(10, 0, 0, 1), mode: .routes)
+                let key = NodeStatusKeys.networkKey("a")
                 try await pair.b.take([StoreEntry(key, fact.encoded, stamp: StoreStamp(rawValue: 2), origin: "a")])
                 try await eventually("it is reached without masquerade") {
                     pair.host.reachable == [second] ? true : nil
@@ -261,11 +261,11 @@ struct NodeNetworkTests {
 
     @Test func nodesWithOtherOverlaySettingsAreNamed() {
         let address = IPv4Address(10, 0, 0, 2)
-        let own = NetworkFact(address: address, mode: .vxlan(networkID: 5, port: 4789), mtu: 1500)
-        let alike = NetworkFact(address: IPv4Address(10, 0, 0, 3), mode: .vxlan(networkID: 5, port: 4789), mtu: 9000)
+        let own = NetworkStatus(address: address, mode: .vxlan(networkID: 5, port: 4789), mtu: 1500)
+        let alike = NetworkStatus(address: IPv4Address(10, 0, 0, 3), mode: .vxlan(networkID: 5, port: 4789), mtu: 9000)
         #expect(own.mismatch(with: alike, of: "a") == nil)
         for mode in [OverlayMode.routes, .vxlan(networkID: 6, port: 4789), .vxlan(networkID: 5, port: 4790)] {
-            let problem = own.mismatch(with: NetworkFact(address: address, mode: mode), of: "a")
+            let problem = own.mismatch(with: NetworkStatus(address: address, mode: mode), of: "a")
             #expect(problem?.contains("node a ") == true && problem?.contains("VXLANPort") == true)
         }
     }
@@ -312,13 +312,13 @@ struct NodeNetworkTests {
                 try await eventually("there are none") { routes() == [] ? true : nil }
                 let claim = StoreChange(StoreBucket.network, NetworkKeys.subnet("a"), Array("172.16.8.0/22".utf8))
                 for address in [IPv4Address(10, 0, 0, 1), IPv4Address(10, 0, 0, 9)] {
-                    let fact = NetworkFact(address: address, mode: .routes, mtu: 1400).encoded
-                    try await pair.a.write([claim, StoreChange(NodeFacts.networkKey("a"), fact)])
+                    let fact = NetworkStatus(address: address, mode: .routes, mtu: 1400).encoded
+                    try await pair.a.write([claim, StoreChange(NodeStatusKeys.networkKey("a"), fact)])
                     try await eventually("\(address)") { routes() == ["172.16.8.0/22 via \(address)"] ? true : nil }
                 }
                 // Each node reports the largest packet of its link.
                 #expect(pair.host.plan?.routes.map(\.mtu) == [1400])
-                let reported = NetworkFact(address: IPv4Address(10, 0, 0, 2), mode: .routes, mtu: 1500)
+                let reported = NetworkStatus(address: IPv4Address(10, 0, 0, 2), mode: .routes, mtu: 1500)
                 try await eventually("this node reports its own") { pair.a.network(of: "b") == reported ? true : nil }
                 #expect(await node.problems() == [])
                 // Node a is forgotten.
@@ -337,8 +337,8 @@ struct NodeNetworkTests {
             try await running(node) {
                 try await holdsTheFirstSubnet(pair, node)
                 let claim = StoreChange(StoreBucket.network, NetworkKeys.subnet("c"), Array("172.16.4.0/22".utf8))
-                let fact = NetworkFact(address: IPv4Address(10, 0, 0, 3), mode: .routes)
-                try await pair.a.write([claim, StoreChange(NodeFacts.networkKey("c"), fact.encoded)])
+                let fact = NetworkStatus(address: IPv4Address(10, 0, 0, 3), mode: .routes)
+                try await pair.a.write([claim, StoreChange(NodeStatusKeys.networkKey("c"), fact.encoded)])
                 try await eventually("c counts") { pair.host.guards.others.first?.address == fact.address ? true : nil }
                 #expect(pair.host.guards.otherSubnets == [Self.second] && pair.host.plan == nil)
             }

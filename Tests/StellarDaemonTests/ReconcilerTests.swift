@@ -314,10 +314,10 @@ struct ReconcilerTests {
             try await node.run { daemon in
                 _ = try await daemon.apps.create(app) { _ in }
                 // The last report of the create is under way.
-                try await Task.sleep(for: Reconciler.factDelay * 3)
+                try await Task.sleep(for: Reconciler.statusDelay * 3)
                 // As if it had been an hour ago.
                 for id in await daemon.reconciler.statuses.keys {
-                    let key = NodeFacts.slotKey(daemon.store.node, id)
+                    let key = NodeStatusKeys.slotKey(daemon.store.node, id)
                     var fact = try #require(daemon.store.fact(of: id, on: daemon.store.node))
                     fact.startedAt -= 3600
                     try await daemon.store.write([StoreChange(key, fact.encoded)])
@@ -438,12 +438,12 @@ struct ReconcilerTests {
     @Test func aReportThatTheStoreDroppedIsWrittenAgain() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
-                let reports = Task { await daemon.reconciler.reportFacts() }
+                let reports = Task { await daemon.reconciler.reportStatus() }
                 defer { reports.cancel() }
                 try await daemon.apps.create(.sample("demo", [.sample("web")])) { _ in }
                 let (id, own) = (try #require(ContainerID("demo.web.0")), daemon.store.node)
                 _ = try await eventually("it is reported") { daemon.store.fact(of: id, on: own) }
-                try await daemon.store.write([StoreChange(NodeFacts.slotKey(own, id), nil)])
+                try await daemon.store.write([StoreChange(NodeStatusKeys.slotKey(own, id), nil)])
                 daemon.signals.yield(.resynchronize)
                 _ = try await eventually("it is reported again") { daemon.store.fact(of: id, on: own) }
             }
@@ -458,7 +458,7 @@ struct ReconcilerTests {
                 defer { reports.cancel() }
                 let (store, own) = (daemon.store, daemon.store.node)
                 _ = try await eventually("it is reported") { store.capacity(of: own) }
-                try await store.write([StoreChange(NodeFacts.infoKey(own), nil)])
+                try await store.write([StoreChange(NodeStatusKeys.infoKey(own), nil)])
                 _ = try await eventually("it is reported again") { store.capacity(of: own) }
             }
         }
@@ -542,7 +542,7 @@ struct ReconcilerTests {
             try await node.run { daemon in
                 _ = await failure { try await daemon.apps.create(app) { _ in } }
                 try await isOver(daemon)
-                _ = try await daemon.reconciler.writeFacts()
+                _ = try await daemon.reconciler.writeStatus()
             }
             let starts = node.host.state.withLock { $0.lastPID }
             try await node.run { daemon in

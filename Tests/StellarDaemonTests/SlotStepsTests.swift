@@ -45,17 +45,17 @@ import Testing
     @Test func aProcessThatWasBeingStartedHasRun() throws {
         let ended = ObservedTask(pid: 7, status: .stopped, exitStatus: 3, exitedAt: 1003)
         var status = SlotStatus(state: .creating, startedAt: 900, restarts: 4, endedPID: 6, restartsInARow: 1)
-        let past = SlotPast(SlotFact(status, endpoints: []), at: 1000, ended)
+        let past = SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended)
         #expect(past.run == .seconds(3) && past.restartsInARow == 1 && past.restarts == 4)
         // The process that is there is the one before: the next one was not started.
         status.endedPID = 7
-        #expect(SlotPast(SlotFact(status, endpoints: []), at: 1000, ended).run == nil)
+        #expect(SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == nil)
         (status.state, status.nextTry) = (.restarting, 1003)
-        #expect(SlotPast(SlotFact(status, endpoints: []), at: 1000, ended).run == nil)
+        #expect(SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == nil)
         status.endedPID = 6
-        #expect(SlotPast(SlotFact(status, endpoints: []), at: 1000, ended).run == .zero)
+        #expect(SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == .zero)
         status.state = .running
-        #expect(SlotPast(SlotFact(status, endpoints: []), at: 1000, ended).run == .seconds(103))
+        #expect(SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == .seconds(103))
         // Its start was cut off, so it gets a new container: the restart counts all the same.
         var machine = SlotMachine(id: SlotTable.id)
         let desired = SlotTable.form(1, restart: RestartPolicy(condition: .always, maxRetries: 1))

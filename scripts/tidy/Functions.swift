@@ -6,7 +6,7 @@ enum Functions {
     private static let startLimit = 40
 
     static func limit(of path: String) -> Int {
-        path.hasPrefix("Sources/StellarDaemon/Start/") ? startLimit : limit
+        path.hasPrefix("Sources/StellarDaemon/Startup/") ? startLimit : limit
     }
 
     /// `path:line: name has n lines`, for those that are longer.

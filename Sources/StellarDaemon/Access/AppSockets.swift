@@ -9,12 +9,12 @@ actor AppSockets {
     typealias Listen = @Sendable (_ path: String) async throws -> RPCServer
 
     private let stateDirectory: String
-    private let book: LiveAppBook
+    private let book: LiveAppCache
     private var listen: Listen?
     private var servers: [AppSocket: RPCServer] = [:]
     private let turn = KeyedLock<Int>()
 
-    init(stateDirectory: String, book: LiveAppBook) {
+    init(stateDirectory: String, book: LiveAppCache) {
         (self.stateDirectory, self.book) = (stateDirectory, book)
     }
 

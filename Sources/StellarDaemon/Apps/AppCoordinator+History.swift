@@ -32,12 +32,12 @@ extension AppCoordinator {
     }
 
     /// The version that ``rollback(_:to:_:)`` goes back to.
-    func version(_ id: String, of name: String) async throws -> AppForm {
+    func version(_ id: String, of name: String) async throws -> Revision {
         await catchUp(name)
         return try form(id, of: try book.current.desired(name))
     }
 
-    private func form(_ id: String, of present: DesiredApp) throws -> AppForm {
+    private func form(_ id: String, of present: DesiredApp) throws -> Revision {
         let (name, current) = (present.app.name, RevisionIDs(reconciler.store).id(of: present))
         let forms = AppHistory.forms(of: name, reconciler.store)
         guard !id.isEmpty else {

@@ -16,7 +16,7 @@ extension AppCoordinator {
     ) async throws -> Result {
         let name = desired.app.name
         let (store, clock, book) = (reconciler.store, reconciler.clock, book)
-        let (key, basis) = (NodeFacts.commandKey(own.id, name), book.current.versions[name])
+        let (key, basis) = (NodeStatusKeys.commandKey(own.id, name), book.current.versions[name])
         let result: Swift.Result<Result, any Error> = await withTaskGroup(of: Swift.Result<Result, any Error>?.self) {
             group in
             group.addTask {
@@ -50,7 +50,7 @@ extension AppCoordinator {
     ///
     /// Until cancelled: where this node lost its disk, it learns of its commands from the other nodes.
     func resume() async {
-        let (facts, prefix) = (reconciler.store.changes(in: StoreBucket.nodes), NodeFacts.commandPrefix(own.id))
+        let (facts, prefix) = (reconciler.store.changes(in: StoreBucket.nodes), NodeStatusKeys.commandPrefix(own.id))
         await meetOthers()
         await withDiscardingTaskGroup { group in
             group.addTask { await driveRollouts() }
@@ -76,10 +76,10 @@ extension AppCoordinator {
 
     /// The commands of this node that nothing here runs. Removes those that others came after: once the store forgets a delete,
     /// nothing would say any more that it was the later command.
-    private func unfinished() async -> [String: CommandNotice] {
+    private func unfinished() async -> [String: PendingCommand] {
         let (store, book) = (reconciler.store, book.current)
-        let over = store.entries(StoreBucket.nodes, prefix: NodeFacts.commandPrefix(own.id)).filter { entry in
-            CommandNotice(entry).map { $0.isOver(book) && !pulls.isRunning($0.desired.app.name) } ?? false
+        let over = store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.commandPrefix(own.id)).filter { entry in
+            PendingCommand(entry).map { $0.isOver(book) && !pulls.isRunning($0.desired.app.name) } ?? false
         }
         if !over.isEmpty {
             _ = try? await store.write(over.map { StoreChange($0.key, nil) }, durability: .lazy) { _ in }
@@ -87,7 +87,7 @@ extension AppCoordinator {
         return store.notices(of: [own.id], book).filter { !pulls.isRunning($0.key) }
     }
 
-    private func resume(_ name: String, _ notice: CommandNotice) async {
+    private func resume(_ name: String, _ notice: PendingCommand) async {
         logger.notice(
             "going on with a command that an earlier run of this daemon took",
             metadata: ["app": "\(name)", "command": "\(notice.desired.command)"]

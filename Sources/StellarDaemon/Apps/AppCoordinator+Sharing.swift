@@ -112,9 +112,9 @@ extension AppCoordinator {
     }
 
     /// This node's create of an app, once it has taken long enough for others to know of it.
-    private func createUnderWay(_ name: String) -> CommandNotice? {
-        let key = NodeFacts.commandKey(own.id, name)
-        let notice = reconciler.store.value(key.bucket, key.key).flatMap { CommandNotice($0) }
+    private func createUnderWay(_ name: String) -> PendingCommand? {
+        let key = NodeStatusKeys.commandKey(own.id, name)
+        let notice = reconciler.store.value(key.bucket, key.key).flatMap { PendingCommand($0) }
         return notice?.desired.command == Self.createCommand ? notice : nil
     }
 

@@ -38,7 +38,7 @@ struct AppCoordinator: Sendable {
     /// Apps of which this node moves a replica with its volumes.
     let moving = DrivenApps()
     /// Commands that pull images before anything of them is written, so that a delete of the app ends them.
-    let pulls = EndableWork<String>()
+    let pulls = CancellableTasks<String>()
 
     init(
         reconciler: Reconciler,
@@ -62,7 +62,7 @@ struct AppCoordinator: Sendable {
 
     func node(_ view: NodeView) -> any AppNode { view.id == own.id ? local : remote(view) }
 
-    var book: LiveAppBook { reconciler.book }
+    var book: LiveAppCache { reconciler.book }
 
     /// Runs a command in its app's turn, also when its caller is cancelled.
     ///
@@ -457,7 +457,7 @@ struct AppCoordinator: Sendable {
     }
 }
 
-extension AppBook {
+extension AppCache {
     /// - Throws: NotFound.
     func desired(_ name: String) throws -> DesiredApp {
         guard let desired = apps[name] else { throw AppError.notFound(name) }

@@ -35,7 +35,7 @@ struct AppsView: Sendable {
     func why(_ name: String) async throws -> [String] {
         guard let selection = Selection(name) else { throw AppError.notFound(name) }
         let picture = await picture()
-        let words = AppWords(selection, picture)
+        let words = AppExplainer(selection, picture)
         guard let lines = words.lines(now: reconciler.clock.unixSeconds) else { throw AppError.notFound(name) }
         return lines
     }
@@ -66,7 +66,7 @@ struct AppsView: Sendable {
 /// What one node knows of the apps at one moment.
 struct AppsPicture: Sendable {
     var own: String
-    var book: AppBook
+    var book: AppCache
     /// Of this node's slots.
     var statuses: [ContainerID: SlotStatus]
     /// Slots that this node is removing.
@@ -74,15 +74,15 @@ struct AppsPicture: Sendable {
     var nodes: [String: NodeView]
     var store: any StorePort
     /// The commands that have not written a record yet, by app.
-    var notices: [String: CommandNotice]
+    var notices: [String: PendingCommand]
     /// Seconds since 1970.
     var now: Int64
 
     func node(_ id: String) -> NodeView { nodes[id] ?? .unknown(id) }
 
     /// The state of a slot: of this node's from memory, of another node's as that node reported it last.
-    func fact(_ id: ContainerID, on node: String) -> SlotFact? {
-        node == own ? statuses[id].map { SlotFact($0, endpoints: []) } : store.fact(of: id, on: node)
+    func fact(_ id: ContainerID, on node: String) -> ReplicaStatus? {
+        node == own ? statuses[id].map { ReplicaStatus($0, endpoints: []) } : store.fact(of: id, on: node)
     }
 
     /// An app, also one whose first images are being pulled.
@@ -112,7 +112,7 @@ struct AppsPicture: Sendable {
     }
 
     /// `ctr-01 pulls its images since 2026-01-02T03:04:05Z`
-    func words(_ notice: CommandNotice) -> String {
+    func words(_ notice: PendingCommand) -> String {
         let since = "its images since \(WallClock.rfc3339(notice.version.time))"
         let node = node(notice.node)
         return node.isAvailable ? "\(notice.node) pulls \(since)" : "\(node.standing); it pulled \(since)"
@@ -169,7 +169,7 @@ struct AppsPicture: Sendable {
         var message = RuntimeReplicaStatus()
         message.nodeStatus = node.status.rawValue
         if node.status != .unknown { message.nodeLastSeen.seconds = now - node.lastSeen.components.seconds }
-        let fact = fact(id, on: name) ?? SlotFact(SlotStatus(), endpoints: [])
+        let fact = fact(id, on: name) ?? ReplicaStatus(SlotStatus(), endpoints: [])
         message.address = fact.address ?? ""
         message.restarts = UInt32(clamping: fact.restarts)
         if fact.startedAt > 0 { message.startedAt.seconds = fact.startedAt }
@@ -188,7 +188,7 @@ struct AppsPicture: Sendable {
     }
 }
 
-extension SlotFact {
+extension ReplicaStatus {
     /// `failed: it ended with status 1`
     var words: String { reason.isEmpty ? state.rawValue : "\(state.rawValue): \(reason)" }
 }

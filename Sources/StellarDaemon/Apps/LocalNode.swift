@@ -72,7 +72,7 @@ struct LocalNode: AppNode {
         if book.current.versions[name] == record.version {
             outcome.failures = await reconciler.reconcile(name, occasion, progress)
             // So that the node that took the command knows what runs here as soon as it says so.
-            outcome.facts = try await reconciler.currentFacts(of: [name])
+            outcome.facts = try await reconciler.currentStatus(of: [name])
         }
         let version = book.current.versions[name]
         if version != record.version { outcome.superseded = version }
@@ -84,7 +84,7 @@ struct LocalNode: AppNode {
         return try await reconciler.queue.perform {
             try await reconciler.recover()
             let failures = await reconciler.restart(ids, progress)
-            let facts = try await reconciler.currentFacts(of: Set(ids.map(\.app)))
+            let facts = try await reconciler.currentStatus(of: Set(ids.map(\.app)))
             return AppOutcome(failures: failures, facts: facts)
         }
     }

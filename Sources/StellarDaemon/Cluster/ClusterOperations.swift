@@ -26,7 +26,7 @@ struct ClusterOperations: Sendable {
         _ nodes: [NodeView]? = nil,
         here: () async throws -> Value,
         there: @escaping @Sendable (StellarClient.PeerNode) async throws -> Value
-    ) async -> [NodeShare<Value>] {
+    ) async -> [NodeResult<Value>] {
         let all = if let nodes { nodes } else { await self.nodes() }
         async let called = clients.call(all.filter(\.isReachable), limit: limit) { try await there($0.peerNode) }
         var results: [String: Result<Value, RPCError>] = [:]
@@ -38,7 +38,7 @@ struct ClusterOperations: Sendable {
             }
         }
         for (node, result) in await called { results[node.id] = result }
-        return all.map { NodeShare(node: $0, result: results[$0.id]) }
+        return all.map { NodeResult(node: $0, result: results[$0.id]) }
     }
 
     // MARK: Forgetting a node
@@ -93,9 +93,9 @@ struct ClusterOperations: Sendable {
     ///
     /// - Returns: whether there was such a node.
     private func release(_ name: String, isMember: Bool) async throws -> Bool {
-        var keys = Set(store.entries(StoreBucket.nodes, prefix: NodeFacts.prefix(name)).map(\.key))
+        var keys = Set(store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.prefix(name)).map(\.key))
         if let claim = store.value(StoreBucket.network, NetworkKeys.subnet(name)) { keys.insert(claim.key) }
-        if isMember { keys.insert(NodeFacts.infoKey(name)) }
+        if isMember { keys.insert(NodeStatusKeys.infoKey(name)) }
         guard !keys.isEmpty else { return false }
         try await store.write(keys.sorted().map { StoreChange($0, nil) })
         return true
@@ -141,7 +141,7 @@ struct ClusterOperations: Sendable {
     // MARK: Round trips
 
     /// The round trips that each node measured, by the name of the other node.
-    func roundTrips() async -> [NodeShare<[String: Duration]>] {
+    func roundTrips() async -> [NodeResult<[String: Duration]>] {
         await everywhere {
             await gossip.roundTrips()
         } there: {

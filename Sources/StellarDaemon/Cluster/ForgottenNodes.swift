@@ -29,11 +29,11 @@ struct ForgottenNodes: Sendable {
         // Another node may have named it after this one had forgotten it.
         for name in store.absentMembers where !members.contains(where: { $0.name == name }) {
             // A node reports itself before it writes anything else.
-            let hasReported = store.entry(StoreBucket.nodes, NodeFacts.infoKey(name).key) != nil
+            let hasReported = store.entry(StoreBucket.nodes, NodeStatusKeys.infoKey(name).key) != nil
             if store.isForgotten(name) || !hasReported && store.hasSynced { store.forget(name) }
         }
         for member in members where member.state == .dead || member.state == .left {
-            let key = NodeFacts.infoKey(member.name)
+            let key = NodeStatusKeys.infoKey(member.name)
             let entry = store.entry(key.bucket, key.key)
             let isForgotten = entry?.isTombstone ?? (store.hasSynced && member.lastSeen >= Self.limitWithoutFacts)
             guard !member.isSelf, isForgotten else { continue }

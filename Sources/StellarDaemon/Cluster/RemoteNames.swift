@@ -22,7 +22,7 @@ struct RemoteNames: Sendable {
     var store: any StorePort
     var directory: ServiceDirectory
     var gossip: any GossipPort
-    var book: LiveAppBook
+    var book: LiveAppCache
     /// Receives the subnets of all nodes whose machines do not respond.
     var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
     /// Tries to connect to `host:port`.
@@ -54,15 +54,15 @@ struct RemoteNames: Sendable {
     func readAll() {
         var all: [String: [ContainerID: Replica]] = [:]
         for entry in store.entries(StoreBucket.nodes, prefix: "") {
-            guard let (node, id) = NodeFacts.slot(entry.key.key), node != own else { continue }
-            all[node, default: [:]][id] = entry.value.flatMap { SlotFact($0) }?.replica
+            guard let (node, id) = NodeStatusKeys.slot(entry.key.key), node != own else { continue }
+            all[node, default: [:]][id] = entry.value.flatMap { ReplicaStatus($0) }?.replica
         }
         directory.set(others: all)
     }
 
     func read(_ entry: StoreEntry) {
-        guard let (node, id) = NodeFacts.slot(entry.key.key), node != own else { return }
-        directory.set(id, on: node, entry.value.flatMap { SlotFact($0) }?.replica)
+        guard let (node, id) = NodeStatusKeys.slot(entry.key.key), node != own else { return }
+        directory.set(id, on: node, entry.value.flatMap { ReplicaStatus($0) }?.replica)
     }
 
     func refresh() async {

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// The nodes that ``Companions`` watches now, and those that it is to watch.
+/// The nodes that ``PeerWatcher`` watches now, and those that it is to watch.
 final class WatchedNodes: Sendable {
     private struct State {
         var wanted: [String: String] = [:]

@@ -5,14 +5,14 @@ import StellarSystem
 /// Keeps the firewalls of this node's isolated containers: each lets in the addresses that its app has now.
 actor Isolation {
     private let network: ContainerNetwork
-    private let book: LiveAppBook
+    private let book: LiveAppCache
     private let directory: ServiceDirectory
     private let owners: AddressOwners
     private var applied: [ContainerID: ContainerFirewall] = [:]
     /// By app.
     private let turn = KeyedLock<String>()
 
-    init(network: ContainerNetwork, book: LiveAppBook, directory: ServiceDirectory, owners: AddressOwners) {
+    init(network: ContainerNetwork, book: LiveAppCache, directory: ServiceDirectory, owners: AddressOwners) {
         (self.network, self.book, self.directory, self.owners) = (network, book, directory, owners)
     }
 

@@ -10,7 +10,7 @@ struct NetworkOverview: Sendable {
     var mode: OverlayMode
     var standing: SubnetClaims.Standing
     var table: SubnetTable
-    var facts: [String: NetworkFact]
+    var facts: [String: NetworkStatus]
     var outcome: Overlay.Outcome
     var foreign: [ForeignNetwork]
     /// Why containers may not start on this node; empty where they may.

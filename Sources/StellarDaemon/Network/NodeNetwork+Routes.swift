@@ -7,8 +7,8 @@ import StellarStore
 /// The routes to the other nodes' containers.
 extension NodeNetwork {
     /// By node: what it reports of its network, for nodes with a claim.
-    func facts() -> [String: NetworkFact] {
-        var facts: [String: NetworkFact] = [:]
+    func facts() -> [String: NetworkStatus] {
+        var facts: [String: NetworkStatus] = [:]
         for claim in storedClaims { facts[claim.node] = store.network(of: claim.node) }
         return facts
     }
@@ -31,9 +31,9 @@ extension NodeNetwork {
         let mtu = try await checkLink(address)?.mtu
         var key: WireGuardKey?
         if case .wireguard = settings.overlay { key = try await noting { try await host.overlayKey() } }
-        let own = NetworkFact(address: address, mode: settings.overlay, mtu: mtu, key: key)
+        let own = NetworkStatus(address: address, mode: settings.overlay, mtu: mtu, key: key)
         if store.network(of: settings.node) != own {
-            try await store.write([StoreChange(NodeFacts.networkKey(settings.node), own.encoded)])
+            try await store.write([StoreChange(NodeStatusKeys.networkKey(settings.node), own.encoded)])
         }
         let facts = facts()
         mismatches = facts.sorted { $0.key < $1.key }.compactMap { own.mismatch(with: $0.value, of: $0.key) }
@@ -81,7 +81,7 @@ extension NodeNetwork {
         }
     }
 
-    private func peers(_ facts: [String: NetworkFact]) -> [OverlayPeer] {
+    private func peers(_ facts: [String: NetworkStatus]) -> [OverlayPeer] {
         SubnetTable(storedClaims).standing.filter { $0.node != settings.node }.compactMap { claim in
             facts[claim.node].map {
                 OverlayPeer(

@@ -44,7 +44,7 @@ actor NodeNetwork {
     let database: Database
     let gossip: any GossipPort
     let host: any SubnetPort
-    let addresses: AddressBook
+    let addresses: IPAllocator
     let files: HostFiles
     let logger: Logger
     let now: @Sendable () -> Duration
@@ -85,7 +85,7 @@ actor NodeNetwork {
         database: Database,
         gossip: any GossipPort,
         host: any SubnetPort,
-        addresses: AddressBook,
+        addresses: IPAllocator,
         files: HostFiles,
         now: @escaping @Sendable () -> Duration = NodeNetwork.sinceStart(),
         logger: Logger
@@ -126,13 +126,13 @@ actor NodeNetwork {
     /// Reconciles until the task is cancelled.
     func run() async {
         let claimChanges = store.changes(in: StoreBucket.network)
-        let factChanges = store.changes(in: StoreBucket.nodes)
+        let statusChanges = store.changes(in: StoreBucket.nodes)
         let losses = host.overlayLosses()
         let changed = Alarm()
         await withDiscardingTaskGroup { group in
             group.addTask { for await _ in claimChanges { changed.wake() } }
             group.addTask {
-                for await change in factChanges where Self.isAboutNetworks(change) { changed.wake() }
+                for await change in statusChanges where Self.isAboutNetworks(change) { changed.wake() }
             }
             group.addTask { await self.follow(changed) }
             group.addTask { await self.reconcileUntilConfirmed() }
@@ -169,7 +169,7 @@ actor NodeNetwork {
     /// Whether a change is about another node's network: most are about slots.
     private static func isAboutNetworks(_ change: StoreNews) -> Bool {
         guard case .entries(let entries) = change else { return true }
-        return entries.contains { NodeFacts.node(ofNetwork: $0.key.key) != nil }
+        return entries.contains { NodeStatusKeys.node(ofNetwork: $0.key.key) != nil }
     }
 
     /// Reconciles again and again while containers may not start: before the first claim is held, and while another node has

@@ -11,7 +11,7 @@ actor NodePorts {
     private static let period = Duration.seconds(5)
 
     private let node: String
-    private let book: LiveAppBook
+    private let book: LiveAppCache
     private let directory: ServiceDirectory
     /// Publishes the ports on the host, and no others.
     private let publish: @Sendable ([PortForward]) async throws -> Void
@@ -30,7 +30,7 @@ actor NodePorts {
 
     init(
         node: String,
-        book: LiveAppBook,
+        book: LiveAppCache,
         directory: ServiceDirectory,
         publish: @escaping @Sendable ([PortForward]) async throws -> Void,
         holder: @escaping @Sendable (PublishedPort) -> String?,

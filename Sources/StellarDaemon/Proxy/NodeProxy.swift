@@ -34,7 +34,7 @@ actor NodeProxy {
 
     nonisolated let settings: Settings
     nonisolated let parts: ProxyParts
-    private let book: LiveAppBook
+    private let book: LiveAppCache
     private let directory: ServiceDirectory
     private let certificates: SharedCertificates
     private let logger: Logger
@@ -67,7 +67,7 @@ actor NodeProxy {
     init(
         _ settings: Settings,
         parts: ProxyParts,
-        book: LiveAppBook,
+        book: LiveAppCache,
         directory: ServiceDirectory,
         certificates: SharedCertificates,
         logger: Logger

@@ -6,7 +6,7 @@ import SwiftProtobuf
 /// Takes a replica out of the names, proxies and published ports of all nodes, before it stops.
 struct ReplicaDrain: Sendable {
     var cluster: ClusterOperations
-    var book: LiveAppBook
+    var book: LiveAppCache
     var directory: ServiceDirectory
     var proxy: NodeProxy
     var ports: NodePorts

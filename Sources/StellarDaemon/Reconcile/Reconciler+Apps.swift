@@ -49,7 +49,7 @@ extension Reconciler {
     ///
     /// - Returns: why it does not run.
     func replaceContainer(_ id: ContainerID) async throws -> SlotFailure? {
-        try await journalBook.begin([id: .replace])
+        try await slotJournal.begin([id: .replace])
         journaled([id: .replace])
         return await request([id], { _ in }) { machine, token in machine.request(.requested, token) }.first
     }
@@ -82,7 +82,7 @@ extension Reconciler {
         let ids = new.filter(\.service.network).map(\.id.description).sorted()
         do {
             _ = try await addresses.allocate(ids, node: node.id, changes: []) {
-                try JournalBook.begin(operations, $0)
+                try SlotJournal.begin(operations, $0)
             }
             journaled(operations.filter { machines[$0.key]?.journal == nil })
         } catch {
@@ -123,7 +123,7 @@ extension Reconciler {
             networked.map { ($0, SlotOperation.replace) },
             uniquingKeysWith: { first, _ in first }
         )
-        try await journalBook.begin(operations)
+        try await slotJournal.begin(operations)
         journaled(operations)
         for id in networked.sorted() { send(id) { $0.request(.noticed) } }
     }

@@ -46,7 +46,7 @@ extension Reconciler {
                 performance = Performance(step: step, tokens: tokens)
             case .endPull: pulls.end(id)
             case .publish(let slot, let address, let since):
-                let endpoints = slot.service.endpoints.map(SlotFact.Port.init)
+                let endpoints = slot.service.endpoints.map(ReplicaStatus.Port.init)
                 let pid = machines[id]?.status.pid ?? 0
                 var replica = Replica(address: address, endpoints: endpoints, startedAt: since, pid: pid)
                 replica.isPublished = !slot.service.ports.isEmpty
@@ -131,8 +131,8 @@ extension Reconciler {
         case .observe(let slot, let isBegun): return .observed(try await observe(slot, isBegun: isBegun))
         case .checkImage(let service): return .image(isPresent: try await runner.hasImage(service))
         case .pull(let service): try await pull(service, id, tokens)
-        case .begin(let operation): try await journalBook.begin(id, operation)
-        case .finish: try await journalBook.finish(id)
+        case .begin(let operation): try await slotJournal.begin(id, operation)
+        case .finish: try await slotJournal.finish(id)
         case .stop(let grace):
             await drain(id)
             try await runner.stop(id, grace: grace)

@@ -57,10 +57,10 @@ extension Reconciler {
         let (operations, ids) = (slots.operations, slots.made.filter(\.service.network).map(\.id.description))
         let written: [StoreEntry]
         if ids.isEmpty {
-            written = try await store.write(changes) { try JournalBook.begin(operations, $0) }
+            written = try await store.write(changes) { try SlotJournal.begin(operations, $0) }
         } else {
             written = try await addresses.allocate(ids, node: node.id, changes: changes) {
-                try JournalBook.begin(operations, $0)
+                try SlotJournal.begin(operations, $0)
             }.entries
         }
         guard let entry = written.first else { throw Cause(.internalError, "the record of \(name) was not written") }

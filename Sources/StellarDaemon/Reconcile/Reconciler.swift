@@ -5,7 +5,7 @@ import StellarSystem
 
 /// Makes this node run what it should, and nothing else of ours.
 ///
-/// What should run is in ``LiveAppBook``, wherever the record came from. What runs is what containerd and the kernel say.
+/// What should run is in ``LiveAppCache``, wherever the record came from. What runs is what containerd and the kernel say.
 /// Each slot has a ``SlotMachine``, which gets both, decides, and keeps at most one step of a slot under way; the
 /// reconciler interprets the machines' effects. A new record, an exit, a crash of the daemon and a reboot all take the same
 /// path. What is begun is in the journal first, so that the next start finishes or undoes it.
@@ -24,9 +24,9 @@ actor Reconciler {
 
     let node: Node
     let runner: SlotRunner
-    nonisolated let book: LiveAppBook
-    let journalBook: JournalBook
-    let addresses: AddressBook
+    nonisolated let book: LiveAppCache
+    let slotJournal: SlotJournal
+    let addresses: IPAllocator
     let directory: ServiceDirectory
     /// Whether records of other nodes may still be missing here.
     let awaitsOthers: @Sendable () async -> Bool
@@ -45,7 +45,7 @@ actor Reconciler {
     let leases: Leases
     nonisolated let events: EventLog
     /// The pulls of slots, which end where their image is no longer wanted.
-    let pulls = EndableWork<ContainerID>()
+    let pulls = CancellableTasks<ContainerID>()
     /// Signals that a status has changed.
     nonisolated let statusNews: AsyncStream<Void>
     let statusSignal: AsyncStream<Void>.Continuation
@@ -69,9 +69,9 @@ actor Reconciler {
     init(
         node: Node,
         runner: SlotRunner,
-        book: LiveAppBook,
-        journal: JournalBook,
-        addresses: AddressBook,
+        book: LiveAppCache,
+        journal: SlotJournal,
+        addresses: IPAllocator,
         directory: ServiceDirectory,
         awaitsOthers: @escaping @Sendable () async -> Bool = { false },
         recordsWait: Duration = Reconciler.recordsLimit,
@@ -84,7 +84,7 @@ actor Reconciler {
     ) {
         self.node = node
         self.book = book
-        journalBook = journal
+        slotJournal = journal
         self.addresses = addresses
         self.directory = directory
         self.awaitsOthers = awaitsOthers
@@ -92,7 +92,7 @@ actor Reconciler {
         (self.drained, self.announce, self.events) = (drained, announce, events)
         self.leases =
             leases
-            ?? Leases(own: node.id, book: LeaseBook(clock: clock), others: NoOtherNodes(), nodes: { [] }, clock: clock)
+            ?? Leases(own: node.id, book: LeaseTable(clock: clock), others: NoOtherNodes(), nodes: { [] }, clock: clock)
         self.clock = clock
         var runner = runner
         runner.permit = { [leases = self.leases] in try await Self.permit($0, book.current, leases) }
@@ -108,7 +108,7 @@ actor Reconciler {
     /// Reads the desired state and the journal. Nothing of the host is touched.
     func load() async throws {
         book.load()
-        journaled(try await journalBook.load())
+        journaled(try await slotJournal.load())
         for name in book.current.versions.keys.sorted() { apply(name) }
         pending = []
     }

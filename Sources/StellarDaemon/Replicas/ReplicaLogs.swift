@@ -30,7 +30,7 @@ struct ReplicaLogs: Sendable {
     private static let readers = Atomic(0)
     var cluster: ClusterOperations
     var files: HostFiles
-    var book: LiveAppBook
+    var book: LiveAppCache
     var content = Content.output
 
     /// Returns when all is sent; with `follow`, never by itself.

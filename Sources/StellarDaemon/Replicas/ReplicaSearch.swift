@@ -10,7 +10,7 @@ struct ReplicaSearch: Sendable {
     }
 
     var own: String
-    var book: LiveAppBook
+    var book: LiveAppCache
 
     /// - Throws: ``ClusterError``, InvalidArgument.
     static func selections(_ names: [String]) throws -> [Selection] {

@@ -8,7 +8,7 @@ import StellarSystem
 final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a simulation
     let database: Database
     let store: ReplicatedStore
-    let addresses: AddressBook
+    let addresses: IPAllocator
     let directory: ServiceDirectory
     let reconciler: Reconciler
     let apps: AppCoordinator
@@ -35,7 +35,7 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             random: RandomSource { cluster.draw() },
             logger: Self.silent
         )
-        addresses = AddressBook(store: store, database: database)
+        addresses = IPAllocator(store: store, database: database)
         try await addresses.load()
         try await addresses.use(cluster.subnet(life.index))
         directory = ServiceDirectory(store: store)
@@ -44,7 +44,7 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             SimulatedStoreGossip(life: life, cluster: cluster), SimulatedStoreTransport(life: life, cluster: cluster)
         )
         store.connect(peers)
-        let leases = cluster.leaseBook(life.index, clock)
+        let leases = cluster.leaseTable(life.index, clock)
         let (store, nodes) = (store, { @Sendable () async -> [NodeView] in cluster.views(of: life.index) })
         reconciler = Reconciler(
             node: own,
@@ -57,8 +57,8 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
                 puller: ImagePuller(runtime: host),
                 clock: clock
             ),
-            book: LiveAppBook(store: store, clock: clock, logger: Self.silent),
-            journal: JournalBook(database: database),
+            book: LiveAppCache(store: store, clock: clock, logger: Self.silent),
+            journal: SlotJournal(database: database),
             addresses: addresses,
             directory: directory,
             awaitsOthers: {
@@ -97,7 +97,7 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             group.addTask { await self.directory.run() }
             group.addTask { await self.reconciler.run(events: self.events) }
             group.addTask { await self.apps.resume() }
-            group.addTask { await self.reconciler.reportFacts() }
+            group.addTask { await self.reconciler.reportStatus() }
             group.addTask { await self.reconciler.keepReporting(capacity) }
         }
     }

@@ -28,8 +28,8 @@ struct SimulatedLeases: LeasePort {
 
 extension ClusterSimulation {
     /// What a node has granted outlives its daemon, and not the run of its machine.
-    func leaseBook(_ index: Int, _ clock: HostClock) -> LeaseBook {
-        LeaseBook(grants[index] ?? LeaseGrants(since: clock.monotonic), clock: clock) { self.grants[index] = $0 }
+    func leaseTable(_ index: Int, _ clock: HostClock) -> LeaseTable {
+        LeaseTable(grants[index] ?? LeaseGrants(since: clock.monotonic), clock: clock) { self.grants[index] = $0 }
     }
 
     /// Notes which replicas go on without their lease, as a command has allowed them to run twice, and which have one again.

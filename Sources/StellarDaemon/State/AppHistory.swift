@@ -2,7 +2,7 @@ import StellarCore
 import StellarStore
 
 /// A form that an app had because a command said so.
-struct AppForm: Sendable, Hashable {
+struct Revision: Sendable, Hashable {
     /// The id that clients see (``RevisionIDs``). It is the same for the same content.
     var id: String
     var app: App
@@ -34,7 +34,7 @@ enum AppHistory {
     static func changes(_ name: String, _ desired: DesiredApp?, _ store: any StorePort) -> [StoreChange] {
         let entries = Self.entries(name, store)
         guard let desired else { return entries.map { StoreChange($0.key, nil) } }
-        let key = StoreKey(StoreBucket.history, "\(name)/\(AppForm.id(of: desired.app, desired.images))")
+        let key = StoreKey(StoreBucket.history, "\(name)/\(Revision.id(of: desired.app, desired.images))")
         // A scale, or a part that is deleted, makes no new form. One that failed before may work now.
         let newest = entries.first.flatMap { entry in entry.value.flatMap { try? DesiredApp(encoded: $0) } }
         guard entries.first?.key != key || newest?.rollbackReason.isEmpty == false else { return [] }
@@ -47,7 +47,7 @@ enum AppHistory {
     /// Notes that an app goes back to the form before, so that nobody returns to this one by accident.
     static func failed(_ desired: DesiredApp, _ reason: String, _ store: any StorePort) -> [StoreChange] {
         let name = desired.app.name
-        let key = StoreKey(StoreBucket.history, "\(name)/\(AppForm.id(of: desired.app, desired.images))")
+        let key = StoreKey(StoreBucket.history, "\(name)/\(Revision.id(of: desired.app, desired.images))")
         guard let value = store.value(key.bucket, key.key)?.value, var form = try? DesiredApp(encoded: value) else {
             return []
         }
@@ -58,7 +58,7 @@ enum AppHistory {
     /// The same where a command takes the place of a form that not all replicas have: it never ran as a whole.
     static func abandoned(_ previous: DesiredApp?, for next: DesiredApp?, _ store: any StorePort) -> [StoreChange] {
         guard let previous, let next, let rollout = previous.rollout, previous.rollbackReason.isEmpty,
-            AppForm.id(of: previous.app, previous.images) != AppForm.id(of: next.app, next.images)
+            Revision.id(of: previous.app, previous.images) != Revision.id(of: next.app, next.images)
         else { return [] }
         return failed(previous, rollout.reason.isEmpty ? "its rollout was not completed" : rollout.reason, store)
     }
@@ -68,11 +68,11 @@ enum AppHistory {
     }
 
     /// The forms of an app, the newest first.
-    static func forms(of name: String, _ store: any StorePort) -> [AppForm] {
+    static func forms(of name: String, _ store: any StorePort) -> [Revision] {
         let ids = RevisionIDs(store)
         return entries(name, store).compactMap { entry in
             guard let desired = entry.value.flatMap({ try? DesiredApp(encoded: $0) }) else { return nil }
-            return AppForm(
+            return Revision(
                 id: ids.id(for: String(entry.key.key.dropFirst(name.utf8.count + 1))),
                 app: desired.app,
                 images: desired.images,
@@ -85,9 +85,9 @@ enum AppHistory {
     }
 }
 
-extension AppForm {
+extension Revision {
     /// What differs from an earlier form, a line for each service: `web: image nginx:1 → nginx:2, process`.
-    func changes(since earlier: AppForm) -> [String] {
+    func changes(since earlier: Revision) -> [String] {
         let names = Set((app.services + earlier.app.services).map(\.name)).sorted()
         return names.compactMap { name in
             guard let new = app.service(named: name) else { return "\(name): removed" }

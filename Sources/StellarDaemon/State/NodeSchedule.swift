@@ -10,7 +10,7 @@ enum NodeSchedule: String, Sendable, Hashable {
 }
 
 /// Why a node cannot run containers, as it reports itself.
-struct NodeTrouble: StoredFact {
+struct NodeTrouble: StoredValue {
     var reason: String
     /// Seconds since 1970, by the clock of the node.
     var since: Int64
@@ -19,18 +19,18 @@ struct NodeTrouble: StoredFact {
 extension StorePort {
     /// nil where the node gets containers.
     func schedule(of node: String) -> NodeSchedule? {
-        value(StoreBucket.nodes, NodeFacts.scheduleKey(node).key)?.value.flatMap {
+        value(StoreBucket.nodes, NodeStatusKeys.scheduleKey(node).key)?.value.flatMap {
             NodeSchedule(rawValue: String(decoding: $0, as: UTF8.self))
         }
     }
 
     func trouble(of node: String) -> NodeTrouble? {
-        value(StoreBucket.nodes, NodeFacts.troubleKey(node).key)?.value.flatMap { NodeTrouble($0) }
+        value(StoreBucket.nodes, NodeStatusKeys.troubleKey(node).key)?.value.flatMap { NodeTrouble($0) }
     }
 
     /// Whether people said that a node does not come back.
     func isForgotten(_ node: String) -> Bool {
-        entry(StoreBucket.nodes, NodeFacts.infoKey(node).key)?.isTombstone ?? false
+        entry(StoreBucket.nodes, NodeStatusKeys.infoKey(node).key)?.isTombstone ?? false
     }
 
     /// Why a node that is there gets no new containers, in words: `ctr-02 is cordoned`.

@@ -21,12 +21,12 @@ struct RevisionIDs {
         try await store.write([StoreChange(storeKey, GossipKey(using: &random).bytes)])
     }
 
-    /// Eight hexadecimal digits for the result of ``AppForm/id(of:_:)``.
+    /// Eight hexadecimal digits for the result of ``Revision/id(of:_:)``.
     func id(for hash: String) -> String {
         guard let code = key?.derived(for: hash).bytes else { return hash }
         return code.prefix(4).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 
     /// The id of an app's current revision.
-    func id(of desired: DesiredApp) -> String { id(for: AppForm.id(of: desired.app, desired.images)) }
+    func id(of desired: DesiredApp) -> String { id(for: Revision.id(of: desired.app, desired.images)) }
 }

@@ -6,7 +6,7 @@ import Synchronization
 /// A replica whose process runs, as its node reports it.
 struct Replica: Sendable, Hashable {
     var address: IPv4Address
-    var endpoints: [SlotFact.Port] = []
+    var endpoints: [ReplicaStatus.Port] = []
     /// Since when it runs, in seconds since 1970.
     var startedAt: Int64 = 0
     /// Its process, on its node.

@@ -16,7 +16,7 @@ struct HostVolumes: Sendable {
 
     var folders: VolumeFolders
     var node: String
-    var book: LiveAppBook
+    var book: LiveAppCache
     var policy: PrivilegePolicy
     /// All containers of this node, also those of single commands.
     var containers: @Sendable () async throws -> [ContainerInfo]
@@ -31,7 +31,7 @@ struct HostVolumes: Sendable {
     init(
         directory: String,
         node: String,
-        book: LiveAppBook,
+        book: LiveAppCache,
         policy: PrivilegePolicy,
         containers: @escaping @Sendable () async throws -> [ContainerInfo],
         logger: Logger
@@ -70,9 +70,9 @@ struct HostVolumes: Sendable {
             try await reporting.withLock(0) {
                 let now = clock.unixSeconds
                 let known = Dictionary(store.volumes(of: node).map { ($0.id, $0.fact) }) { first, _ in first }
-                var facts: [VolumeID: VolumeFact] = [:]
+                var facts: [VolumeID: VolumeStatus] = [:]
                 for id in try folders.ids() {
-                    var fact = known[id] ?? VolumeFact(createdAt: now)
+                    var fact = known[id] ?? VolumeStatus(createdAt: now)
                     // A copy inherits the mark of its source.
                     let wasMarked =
                         known[id].map { $0.needsAdmin == true }
@@ -83,7 +83,7 @@ struct HostVolumes: Sendable {
                 }
                 let ids = Set(known.keys).union(facts.keys).filter { known[$0] != facts[$0] }.sorted()
                 guard !ids.isEmpty else { return }
-                try await store.write(ids.map { StoreChange(NodeFacts.volumeKey(node, $0), facts[$0]?.encoded) })
+                try await store.write(ids.map { StoreChange(NodeStatusKeys.volumeKey(node, $0), facts[$0]?.encoded) })
             }
         }
     }

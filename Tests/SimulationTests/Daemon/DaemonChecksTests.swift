@@ -89,7 +89,7 @@ struct DaemonChecksTests {
                         _ = try? await daemon.addresses.allocate(["blog.web.0"], node: "n0")
                     } else {
                         let id = ContainerID(app: "blog", service: "web", replica: 0)
-                        try? await JournalBook(database: daemon.database).begin(id, .create)
+                        try? await SlotJournal(database: daemon.database).begin(id, .create)
                     }
                 }
                 cluster.run(for: .milliseconds(100))

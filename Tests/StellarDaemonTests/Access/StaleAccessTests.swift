@@ -44,8 +44,8 @@ struct StaleAccessTests {
             let node = try nodes["n1"]
             try await asDeploy { _ = try await node.apps.create(app(privileged: false)) { _ in } }
             // The mark was not known when the deploy was accepted.
-            let key = NodeFacts.volumeKey("n1", VolumeID(replica: replica, name: "data"))
-            try await node.store.write([StoreChange(key, VolumeFact(createdAt: 1, needsAdmin: true).encoded)])
+            let key = NodeStatusKeys.volumeKey("n1", VolumeID(replica: replica, name: "data"))
+            try await node.store.write([StoreChange(key, VolumeStatus(createdAt: 1, needsAdmin: true).encoded)])
             try await TemporaryDirectory.with { directory in
                 let volumes = HostVolumes(
                     directory: directory,

@@ -85,7 +85,7 @@ private struct Caretaker {
     mutating func reconcile() async {
         let (now, all) = (apps.reconciler.clock.now, await apps.everyNode(stored: storedNodes()))
         let troubled = all.filter {
-            $0.isUnfit || store.value(StoreBucket.nodes, NodeFacts.troubleKey($0.id).key) != nil
+            $0.isUnfit || store.value(StoreBucket.nodes, NodeStatusKeys.troubleKey($0.id).key) != nil
         }
         absences.update(all, troubled: Set(troubled.map(\.id)), now: now)
         let places = apps.places(all, absences)
@@ -237,7 +237,7 @@ private struct Caretaker {
     }
 }
 
-extension SlotFact {
+extension ReplicaStatus {
     /// Whether a replica does its work, or has done it.
     ///
     /// - Parameter run: how long its process has been seen.

@@ -19,7 +19,7 @@ extension AppCoordinator {
     func setSchedule(of name: String, _ schedule: NodeSchedule?) async throws {
         try await checkNode(name)
         guard reconciler.store.schedule(of: name) != schedule else { return }
-        let change = StoreChange(NodeFacts.scheduleKey(name), schedule.map { Array($0.rawValue.utf8) })
+        let change = StoreChange(NodeStatusKeys.scheduleKey(name), schedule.map { Array($0.rawValue.utf8) })
         do {
             try await reconciler.store.write([change])
         } catch {
@@ -61,8 +61,9 @@ extension AppCoordinator {
 
     /// The replicas that a node still has, although they have moved.
     private func stopping(on name: String, except scheduled: Set<ContainerID>) -> [ScheduledReplica] {
-        reconciler.store.entries(StoreBucket.nodes, prefix: NodeFacts.prefix(name) + "slots/").compactMap { entry in
-            guard let (_, id) = NodeFacts.slot(entry.key.key), !scheduled.contains(id) else { return nil }
+        reconciler.store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.prefix(name) + "slots/").compactMap {
+            entry in
+            guard let (_, id) = NodeStatusKeys.slot(entry.key.key), !scheduled.contains(id) else { return nil }
             return ScheduledReplica(id: id, target: book.current.apps[id.app]?.assignment[id], status: "it still stops")
         }
     }

@@ -204,7 +204,7 @@ struct Healing {
                 driver: caretaker
             )
             move.failedSince = place(move.from).absence.map { now - $0.components.seconds }
-            move.base = AppForm.id(of: app.app, app.images)
+            move.base = Revision.id(of: app.app, app.images)
             app.moves[id] = earlier ?? move
             app.assignment[id] = node
             room -= 1

@@ -87,12 +87,12 @@ extension DesiredApp {
             for (service, slots) in Dictionary(grouping: next.assignment.entries, by: \.slot.service)
             where services.contains(service) {
                 guard let service = next.app.service(named: service) else { continue }
-                var replicas = RolloutTurn.Replicas(slots, old: old, broken: broken, available: available)
+                var replicas = RolloutBatch.Replicas(slots, old: old, broken: broken, available: available)
                 replicas.hasNodeInTrouble = slots.contains {
                     input.responding.contains($0.node) && !available.contains($0.node)
                 }
                 if !startsFirst(service) { replicas.lost = [] }
-                let turn = RolloutTurn(service, replicas, startsFirst: addsReplicas && startsFirst(service))
+                let turn = RolloutBatch(service, replicas, startsFirst: addsReplicas && startsFirst(service))
                 numbers[service.name] = turn.numbers(of: slots.map(\.slot))
                 rollout.release(turn.replaced + turn.removed)
                 startsNothing = startsNothing && turn.startsNothing
@@ -156,7 +156,7 @@ extension DesiredApp {
     }
 }
 
-extension RolloutTurn.Replicas {
+extension RolloutBatch.Replicas {
     init(
         _ slots: [(slot: ContainerID, node: String)],
         old: Set<ContainerID>,
@@ -185,7 +185,7 @@ extension RolloutTurn.Replicas {
     }
 }
 
-extension RolloutTurn {
+extension RolloutBatch {
     /// The numbers of a service's replicas after the turn: new ones get the lowest that are free.
     fileprivate func numbers(of slots: [ContainerID]) -> [Int] {
         let taken = Set(slots.map(\.replica))

@@ -95,7 +95,7 @@ struct RolloutDriver {
         }
     }
 
-    private func superseded(by book: AppBook) -> AppError {
+    private func superseded(by book: AppCache) -> AppError {
         guard let version = book.versions[name] else { return .notFound(name) }
         let command = book.apps[name].map { " (\($0.commandText))" } ?? ""
         return AppError(

@@ -14,7 +14,7 @@ struct RolloutGate: Sendable {
         var service: Service
         var specification: SpecificationHash
         /// What its node reports of it.
-        var fact: SlotFact?
+        var fact: ReplicaStatus?
     }
 
     enum Verdict: Sendable, Hashable {

@@ -182,7 +182,7 @@ actor SharedCertificates {
 
     /// Lets the other nodes know whether this one can order certificates, and answer for the orders of others.
     func announce(_ ability: Ability?) async {
-        let (key, value) = (NodeFacts.proxyKey(store.node), ability.map { Array($0.rawValue.utf8) })
+        let (key, value) = (NodeStatusKeys.proxyKey(store.node), ability.map { Array($0.rawValue.utf8) })
         guard value != store.value(key.bucket, key.key)?.value else { return }
         // The next pass tries again.
         _ = try? await store.write([StoreChange(key, value)])
@@ -190,14 +190,14 @@ actor SharedCertificates {
 
     /// The live nodes that can order certificates.
     private func ableNodes() async -> [String] {
-        await nodes().filter { store.value(StoreBucket.nodes, NodeFacts.proxyKey($0).key) != nil }
+        await nodes().filter { store.value(StoreBucket.nodes, NodeStatusKeys.proxyKey($0).key) != nil }
     }
 
     /// The authority may ask any node. When an app is new, their proxies start at the same time, and one that does not accept
     /// connections yet would cost the order.
     private func othersRun() async -> Bool {
         for node in await nodes() {
-            let value = store.value(StoreBucket.nodes, NodeFacts.proxyKey(node).key)?.value
+            let value = store.value(StoreBucket.nodes, NodeStatusKeys.proxyKey(node).key)?.value
             if value == Array(Ability.soon.rawValue.utf8) { return false }
         }
         return true

@@ -1,5 +1,5 @@
 /// Files of Caddy's storage that all nodes have. Only together are they of use, so they are one value of the store.
-struct SharedFiles: StoredFact {
+struct SharedFiles: StoredValue {
     /// When the last of them was written, in nanoseconds since 1970.
     var written: Int64
     /// Their texts, by name.

@@ -33,7 +33,7 @@ actor Leases {
     private static let timeout = Duration.seconds(10)
 
     private let own: String
-    private let book: LeaseBook
+    private let book: LeaseTable
     private let others: any LeasePort
     private let nodes: @Sendable () -> Set<String>
     private let clock: HostClock
@@ -46,7 +46,7 @@ actor Leases {
     ///   - nodes: All nodes of the cluster, also those that are gone.
     init(
         own: String,
-        book: LeaseBook,
+        book: LeaseTable,
         others: any LeasePort,
         nodes: @escaping @Sendable () -> Set<String>,
         clock: HostClock = .system

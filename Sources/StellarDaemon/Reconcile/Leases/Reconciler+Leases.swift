@@ -19,7 +19,7 @@ extension Reconciler {
     }
 
     /// The last check before a process starts. The steps before it may have taken long, and the app may have changed meanwhile.
-    static func permit(_ slot: Slot, _ book: AppBook, _ leases: Leases) async throws {
+    static func permit(_ slot: Slot, _ book: AppCache, _ leases: Leases) async throws {
         if slot.service.runsOnce {
             try await leases.check(slot.id)
         } else if let service = book.serviceThatRunsOnce(slot.id) {
@@ -62,7 +62,7 @@ extension Reconciler {
     }
 }
 
-extension AppBook {
+extension AppCache {
     /// The form of a replica; nil if it may run twice.
     func serviceThatRunsOnce(_ id: ContainerID) -> Service? {
         apps[id.app]?.placed.service(of: id).flatMap { $0.runsOnce ? $0 : nil }

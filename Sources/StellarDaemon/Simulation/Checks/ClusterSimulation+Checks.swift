@@ -235,7 +235,7 @@ extension ClusterSimulation {
         let apps = ledger.apps
         task(life) {
             var result = Inspection()
-            result.journal = (try? await JournalBook(database: daemon.database).load()) ?? [:]
+            result.journal = (try? await SlotJournal(database: daemon.database).load()) ?? [:]
             result.machines = await daemon.reconciler.machines
             result.addresses = await daemon.addresses.ids(node: self.node(index).id)
             for app in await daemon.view.applications() {

@@ -1,0 +1,86 @@
+import StellarAPI
+import StellarCore
+import StellarRPC
+import StellarRPCProtobuf
+import StellarStore
+import SwiftProtobuf
+
+/// `io.stellar.peer.v1.Apps`: this node's share of commands that other nodes took.
+struct PeerAppsService: Sendable {
+    /// A tenth of ``RemoteNode/silence``.
+    static let heartbeat = Duration.seconds(1)
+
+    var node: LocalNode
+
+    var service: RPCService {
+        let node = node
+        return RPCService(
+            name: StellarMethods.PeerApps.serviceName,
+            methods: [
+                .unary(StellarMethods.PeerApps.newest) { (request: PeerAppNewestRequest, _) in
+                    var response = PeerAppNewestResponse()
+                    let known = AppVersion(
+                        request.stamp,
+                        request.origin,
+                        turn: request.turnStamp,
+                        request.turnOrigin
+                    )
+                    if let newest = node.newest(request.app, than: known) {
+                        response.record = PeerAppRecord(newest.command)
+                        if let turn = newest.turn { response.turn = PeerAppRecord(turn) }
+                    }
+                    return response
+                },
+                .unary(StellarMethods.PeerApps.resolve) { (request: PeerAppResolveRequest, _) in
+                    let found = try await node.resolve(request.image, PullPolicy(rawValue: request.pullPolicy))
+                    return PeerAppResolveResponse.with { ($0.digest, $0.note) = (found.digest, found.note ?? "") }
+                },
+                .serverStreaming(StellarMethods.PeerApps.prepare) { (request: PeerAppPrepareRequest, writer, _) in
+                    let images = try request.images.map { try Self.slot($0) }
+                    try await respond(writer) { try await node.prepare(images, $0).message }
+                },
+                .serverStreaming(StellarMethods.PeerApps.apply) { (request: PeerAppApplyRequest, writer, _) in
+                    let record = AppRecord(request.record, turn: request.hasTurn ? request.turn : nil)
+                    try await respond(writer) {
+                        try await node.apply(record, request.requested ? .requested : .noticed, $0).message
+                    }
+                },
+                .serverStreaming(StellarMethods.PeerApps.restart) { (request: PeerAppRestartRequest, writer, _) in
+                    let ids = try request.slots.map { try Self.id($0) }
+                    try await respond(writer) { try await node.restart(ids, $0).message }
+                },
+            ]
+        )
+    }
+
+    private static func id(_ text: String) throws -> ContainerID {
+        guard let id = ContainerID(text) else { throw RPCError(.invalidArgument, "\"\(text)\" is no slot") }
+        return id
+    }
+
+    private static func slot(_ image: PeerAppPrepareRequest.Image) throws -> Slot {
+        let id = try id(image.slot)
+        var service = Service(name: id.service, image: image.image, snapshotter: image.snapshotter)
+        service.pullPolicy = PullPolicy(rawValue: image.pullPolicy)
+        return Slot(id: id, service: service)
+    }
+
+    /// Says what happens as it happens, and something at least every second.
+    private func respond(
+        _ writer: RPCResponseWriter<PeerAppEvent>,
+        _ work: @escaping @Sendable (@escaping LocalNode.Progress) async throws -> PeerAppOutcome
+    ) async throws {
+        let own = self.node.reconciler.node.id
+        let outcome = try await ProgressRelay.run(
+            { progress in try await work { progress($0) } },
+            heartbeat: (nil as SlotProgress?, Self.heartbeat)
+        ) { line in
+            var event = PeerAppEvent()
+            if let line { event.progress = line.message(own: own) }
+            try await writer.send(event)
+        }
+        var event = PeerAppEvent()
+        event.outcome = outcome
+        try await writer.send(event)
+    }
+}

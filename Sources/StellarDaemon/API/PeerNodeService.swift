@@ -1,0 +1,169 @@
+import FoundationEssentials
+import StellarAPI
+import StellarCore
+import StellarGossip
+import StellarRPC
+import StellarRuntime
+import StellarSystem
+import SwiftProtobuf
+
+/// `io.stellar.peer.v1.Node`: this node's share of what other nodes do on all nodes.
+struct PeerNodeService: Sendable {
+    var cluster: ClusterOperations
+    var health: HealthService
+    var runtime: ContainerRuntime
+    /// Sends a replica of another node no more requests.
+    var drain: @Sendable (PeerNodeDrainRequest) async -> Void = { _ in }
+    /// The program of this host that has a port.
+    var holder: @Sendable (PublishedPort) -> String? = { _ in nil }
+    /// Answers a node that asks for slots, with what is refused.
+    var lease: @Sendable ([LeaseClaim], String, MonotonicTime) async -> [ContainerID: String] = { _, _, _ in [:] }
+
+    var meter: ReplicaMeter?
+    var volumes: VolumeOperations?
+    var permissions = Permissions()
+    var bus = MessageBus()
+    /// nil in an open cluster.
+    var admissions: Admissions?
+    var rotation: AuthorityRotation?
+    /// nil in a secured cluster.
+    var securing: ClusterSecuring?
+
+    var service: RPCService {
+        RPCService(
+            name: StellarMethods.PeerNode.serviceName,
+            methods: hostMethods + gossipMethods + storeMethods + accessMethods + volumeMethods
+        )
+    }
+
+    private var hostMethods: [RPCMethodHandler] {
+        [
+            .unary(StellarMethods.PeerNode.health) { (request: PeerNodeHealthRequest, _) in
+                var response = PeerNodeHealthResponse()
+                response.health = await health.health(request.detail)
+                return response
+            },
+            .unary(StellarMethods.PeerNode.containers) { (request: PeerNodeContainersRequest, _) in
+                var response = PeerNodeContainersResponse()
+                response.containers = try await runtime.containers(filters: request.filters).map(RuntimeContainer.init)
+                return response
+            },
+            .unary(StellarMethods.PeerNode.drain) { (request: PeerNodeDrainRequest, _) in await drain(request) },
+            .unary(StellarMethods.PeerNode.takenPorts) { (request: PeerNodeTakenPortsRequest, _) in
+                PortCheck.taken(request, holder)
+            },
+            .unary(StellarMethods.PeerNode.lease) { (request: PeerNodeLeaseRequest, _) in
+                let sent = MonotonicTime(nanoseconds: request.sent)
+                let refused = await lease(try request.decoded(), request.node, sent)
+                var response = PeerNodeLeaseResponse()
+                for (slot, holder) in refused { response.refused[slot.description] = holder }
+                return response
+            },
+            .unary(StellarMethods.PeerNode.usage) { (_: Google_Protobuf_Empty, _) in
+                let usages = try await meter?.here() ?? []
+                return ReplicaUsageResponse.with { $0.replicas = usages }
+            },
+            .unary(StellarMethods.PeerNode.deliver) { (message: EventsMessage, _) in bus.deliver(message) },
+            .unary(StellarMethods.PeerNode.images) { (_: Google_Protobuf_Empty, _) in
+                var response = PeerNodeImagesResponse()
+                response.images = try await runtime.images().map(RuntimeImage.init)
+                return response
+            },
+        ]
+    }
+
+    private var gossipMethods: [RPCMethodHandler] {
+        [
+            .unary(StellarMethods.PeerNode.forget) { (request: PeerNodeForgetRequest, _) in
+                try await cluster.forgetHere(request.node)
+            },
+            .unary(StellarMethods.PeerNode.keys) { (_: Google_Protobuf_Empty, _) in
+                var response = PeerNodeKeysResponse()
+                response.keys = await cluster.keysHere().map { key in
+                    var message = PeerNodeKeysResponse.Key()
+                    (message.fingerprint, message.size) = (key.fingerprint, UInt32(key.size))
+                    return message
+                }
+                return response
+            },
+            .unary(StellarMethods.PeerNode.changeKeys) { (request: PeerNodeChangeKeysRequest, _) in
+                let change = try GossipKeyChange(request.change, key: request.key, fingerprint: request.fingerprint)
+                _ = try await cluster.changeKeyHere(change)
+            },
+            .unary(StellarMethods.PeerNode.roundTrips) { (_: Google_Protobuf_Empty, _) in
+                var response = PeerNodeRoundTripsResponse()
+                response.roundTrips = ClusterRoundTrip.all(await cluster.gossip.roundTrips())
+                return response
+            },
+        ]
+    }
+
+    private var accessMethods: [RPCMethodHandler] {
+        [
+            .unary(StellarMethods.PeerNode.waitingHosts) { (_: Google_Protobuf_Empty, _) in
+                PeerNodeWaitingHostsResponse.with { $0.hosts = admissions?.waitingHosts() ?? [] }
+            },
+            .unary(StellarMethods.PeerNode.gossipKeys) { (_: Google_Protobuf_Empty, _) in
+                let keys = await cluster.keyring.keys
+                return PeerNodeGossipKeysResponse.with {
+                    $0.keys = keys.map { Data($0.bytes) }
+                    $0.changed = AccessRecords(store: cluster.store).gossipKeyTime ?? 0
+                }
+            },
+            .unary(StellarMethods.PeerNode.changeAuthority) { (request: PeerNodeChangeAuthorityRequest, _) in
+                guard let rotation else { throw AccessError(.failedPrecondition, "this node has no authority") }
+                try await rotation.apply(request)
+            },
+            .unary(StellarMethods.PeerNode.secure) { (request: PeerNodeSecureRequest, _) in
+                guard let securing else { throw AccessError(.failedPrecondition, "this node is secured already") }
+                try await securing.prepare(request)
+            },
+            .unary(StellarMethods.PeerNode.switchToSecured) { (_: Google_Protobuf_Empty, _) in
+                guard let securing else { throw AccessError(.failedPrecondition, "this node is secured already") }
+                try securing.switchOver()
+            },
+            .unary(StellarMethods.PeerNode.admit) { (request: AccessAdmitRequest, _) in
+                guard let admissions else { throw AccessError(.notFound, "this node admits nobody") }
+                try admissions.admit(request.name, code: request.code)
+            },
+        ]
+    }
+
+    private var volumeMethods: [RPCMethodHandler] {
+        guard let volumes else { return [] }
+        return [
+            .unary(StellarMethods.PeerNode.volumeSizes) { (request: PeerNodeVolumeSizesRequest, _) in
+                let sizes = try await volumes.sizes(request.ids)
+                return PeerNodeVolumeSizesResponse.with { $0.sizes = sizes }
+            },
+            .serverStreaming(StellarMethods.PeerNode.takeVolume) { (request: PeerNodeTakeVolumeRequest, writer, call) in
+                try await permissions.acting(for: call) {
+                    try await volumes.take(request.id, from: request.from, writer)
+                }
+            },
+            .serverStreaming(StellarMethods.PeerNode.packVolume) { (request: PeerNodePackVolumeRequest, writer, call) in
+                try await permissions.acting(for: call) {
+                    try await volumes.pack(try VolumeOperations.id(request.id), exclusively: true, writer)
+                }
+            },
+        ]
+    }
+
+    private var storeMethods: [RPCMethodHandler] {
+        [
+            .unary(StellarMethods.PeerNode.storeStatus) { (_: Google_Protobuf_Empty, _) in
+                var response = PeerNodeStoreStatusResponse()
+                response.store = cluster.storeHere()
+                return response
+            },
+            .unary(StellarMethods.PeerNode.quarantine) { (_: Google_Protobuf_Empty, _) in
+                var response = PeerNodeQuarantineResponse()
+                response.writes = cluster.quarantineHere()
+                return response
+            },
+            .unary(StellarMethods.PeerNode.changeQuarantine) { (request: PeerNodeChangeQuarantineRequest, _) in
+                try await cluster.changeQuarantineHere(try QuarantineChange(request.change), request.ids)
+            },
+        ]
+    }
+}

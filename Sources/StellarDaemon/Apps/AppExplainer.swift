@@ -1,0 +1,248 @@
+import StellarCore
+import StellarStore
+
+/// Explains the state of an app from what one node knows: which node took the newest command and when its record arrived
+/// here, what each slot does, and what it waits for.
+struct AppExplainer {
+    private let selection: Selection
+    private let picture: AppsPicture
+
+    init(_ selection: Selection, _ picture: AppsPicture) {
+        self.selection = selection
+        self.picture = picture
+    }
+
+    /// - Parameter now: Seconds since 1970.
+    /// - Returns: nil where this node knows nothing of that name.
+    func lines(now: Int64) -> [String]? {
+        let under = picture.notices[selection.app].map { [underWay($0, now)] } ?? []
+        guard let lines = recorded(now: now) else { return under.isEmpty ? nil : under }
+        return lines + under
+    }
+
+    /// A command that has not written its record yet.
+    private func underWay(_ notice: PendingCommand, _ now: Int64) -> String {
+        let node = picture.node(notice.node)
+        let command = notice.desired.command
+        let start = "\(by(notice.version)) took a command (\(command)) at \(time(notice.version.time, now))"
+        let end = "To end it: sctl apps delete \(selection.app)."
+        let isNew = picture.book.apps[selection.app] == nil
+        guard node.isAvailable else {
+            return "\(start), and goes on with it when it is back: \(node.standing).\(isNew ? " \(end)" : "")"
+        }
+        return isNew
+            ? "\(start) and is pulling the images. \(end)"
+            : "\(start) and is pulling the images; until they are there, nothing changes. To end it, create the app as it is "
+                + "to be."
+    }
+
+    private func recorded(now: Int64) -> [String]? {
+        let desired = picture.book.apps[selection.app]
+        let slots = (desired?.assignment.entries ?? []).filter { selection.contains($0.slot) }
+        let going = picture.leaving.filter(selection.contains).sorted()
+        if let desired {
+            let stopped = desired.stopped(selection).map { service in
+                let name = "\(selection.app).\(service.name)"
+                return "\(name) has 0 replicas. To start some: sctl apps scale \(name) 1."
+            }
+            guard !slots.isEmpty || !going.isEmpty || !stopped.isEmpty else { return nil }
+            return (slots.isEmpty ? [] : [summary(slots)]) + stopped + refusedHosts() + rollout(desired)
+                + record(desired, now)
+                + slots.flatMap { slot($0.slot, $0.node, desired, now) + move($0.slot, $0.node, desired, now) }
+                + going.map(removal)
+        }
+        guard let version = picture.book.versions[selection.app] else { return nil }
+        var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
+        lines += arrival(version, now)
+        return lines + going.map(removal)
+    }
+
+    /// Both apps were created at the same time on nodes that did not see each other, or before this was checked.
+    private func refusedHosts() -> [String] {
+        ProxyRoutes(picture.book.apps.values).refused.filter { $0.app == selection.app }.map { refused in
+            "The proxy serves \(refused.host) for \(refused.holder), which is the older app; use another host name."
+        }
+    }
+
+    /// How far a change has come, and what became of one that did not work.
+    private func rollout(_ desired: DesiredApp) -> [String] {
+        let name = selection.app
+        let back =
+            desired.rollbackReason.isEmpty ? [] : ["\(name) has the form from before: \(desired.rollbackReason)."]
+        guard let rollout = desired.rollout else { return back }
+        let old = rollout.services.count
+        let form = desired.rollbackReason.isEmpty ? "new form" : "form from before"
+        let progress = "\(desired.assignment.count - old) of \(count(desired.assignment.count)) have the \(form)"
+        guard rollout.state == .paused else { return back + ["A rollout is under way: \(progress)."] }
+        let reason = rollout.reason.isEmpty ? "" : "; \(rollout.reason)"
+        return back + [
+            "The rollout is paused: \(progress)\(reason). To go on: sctl apps rollout resume \(name). To go back: sctl apps "
+                + "rollout undo \(name)."
+        ]
+    }
+
+    private func summary(_ slots: [(slot: ContainerID, node: String)]) -> String {
+        let running = slots.count { isRunning($0.slot, $0.node) }
+        let name = selection.description
+        if slots.count == 1 { return "\(name): its container \(running == 1 ? "runs" : "does not run")." }
+        if running == slots.count { return "\(name): all of \(count(running)) run." }
+        return "\(name): \(running) of \(count(slots.count)) \(running == 1 ? "runs" : "run")."
+    }
+
+    private func count(_ number: Int) -> String { number == 1 ? "1 container" : "\(number) containers" }
+
+    private func isRunning(_ id: ContainerID, _ node: String) -> Bool {
+        picture.node(node).isAvailable && picture.fact(id, on: node)?.state == .known(.running)
+    }
+
+    // MARK: The record
+
+    private func record(_ desired: DesiredApp, _ now: Int64) -> [String] {
+        guard let version = picture.book.versions[selection.app] else { return [] }
+        let command = desired.command.isEmpty ? "" : " (\(desired.commandText))"
+        var lines = ["\(by(version)) took the newest command\(command) at \(time(version.time, now))."]
+        lines += arrival(version, now)
+        if let reason = picture.book.undecodable[selection.app] {
+            lines.append("This node cannot decode its newest record (\(reason)), so it keeps running the previous one.")
+        }
+        if version.origin == picture.own {
+            let seen = picture.store.seen()
+            let behind = picture.nodes.values.filter {
+                $0.id != picture.own && $0.isAvailable && (seen[$0.id] ?? .zero) < version.stamp
+            }
+            if !behind.isEmpty {
+                let names = behind.map(\.id).sorted().joined(separator: ", ")
+                lines.append("Not acknowledged yet by: \(names).")
+            }
+        }
+        return lines
+    }
+
+    private func arrival(_ version: AppVersion, _ now: Int64) -> [String] {
+        guard version.origin != picture.own else { return [] }
+        guard let arrived = picture.book.arrivals[selection.app] else {
+            return ["\(picture.own) (the contacted node) had the record when its daemon started."]
+        }
+        let delay = arrived - version.time
+        let late = delay > 0 ? ", \(RelativeTime.format(.seconds(delay))) later" : ""
+        return ["\(picture.own) (the contacted node) received the record at \(time(arrived, now))\(late)."]
+    }
+
+    private func by(_ version: AppVersion) -> String {
+        version.origin == picture.own ? "\(version.origin) (the contacted node)" : version.origin
+    }
+
+    private func time(_ seconds: Int64, _ now: Int64) -> String {
+        // Another node reported it: it can be any number.
+        let (age, isNonsense) = now.subtractingReportingOverflow(seconds)
+        guard !isNonsense else { return "an impossible time" }
+        guard age >= -ClockCheck.tolerance.components.seconds else {
+            let ahead = RelativeTime.format(.seconds(-age))
+            return "\(WallClock.rfc3339(seconds)) (\(ahead) from now, as the clock of a node was wrong)"
+        }
+        let ago = RelativeTime.format(.seconds(max(0, age)))
+        return "\(WallClock.rfc3339(seconds)) (\(ago == "now" ? "just now" : "\(ago) ago"))"
+    }
+
+    // MARK: Slots
+
+    private func slot(_ id: ContainerID, _ name: String, _ desired: DesiredApp, _ now: Int64) -> [String] {
+        let node = picture.node(name)
+        let fact = picture.fact(id, on: name)
+        guard node.isAvailable else { return [waiting(id, for: node, fact, desired)] }
+        guard let fact else {
+            return ["\(id) is assigned to \(name), which has not reported its state yet."]
+        }
+        let start = "\(id) on \(name)"
+        guard case .known(let state) = fact.state else { return ["\(start): \(fact.words)."] }
+        switch state {
+        case .running:
+            let address = fact.address.map { ", at \($0)" } ?? ""
+            let restarts = fact.restarts > 0 ? "; restarted \(times(fact.restarts))" : ""
+            let digest = desired.placed.service(of: id).flatMap { ImageReference($0.image)?.digest }
+            let image = digest.map { "; image \($0)" } ?? ""
+            return ["\(start) runs since \(time(fact.startedAt, now))\(address)\(restarts)\(image)."] + health(id, fact)
+        case .waiting: return ["\(start) has not started yet\(because(fact))."]
+        case .pulling: return ["\(start) is pulling its image \(image(id, desired))."]
+        case .restarting:
+            let (wait, isNonsense) = (fact.nextTry ?? 0).subtractingReportingOverflow(now)
+            let moment = isNonsense || wait < 1 ? "soon" : "in \(RelativeTime.format(.seconds(wait)))"
+            let before = fact.restarts > 0 ? "; restarted \(times(fact.restarts)) so far" : ""
+            return ["\(start) is started again \(moment): \(fact.reason)\(before)."] + output(fact)
+        case .stopped: return ["\(start) is stopped and is not restarted: \(fact.reason)."]
+        case .failed: return ["\(start) does not run: \(fact.reason)."] + output(fact)
+        case .creating, .starting, .deleting, .removed: return ["\(start) is \(fact.words)."]
+        }
+    }
+
+    private func health(_ id: ContainerID, _ fact: ReplicaStatus) -> [String] {
+        let reason = fact.healthReason.map { ": \($0)" } ?? ""
+        switch fact.health {
+        case nil, .known(.healthy): return []
+        case .known(.starting): return ["\(id) has not been healthy yet, so it gets no requests\(reason)."]
+        case .known(.unhealthy): return ["\(id) is unhealthy, so it gets no requests\(reason)."]
+        case .unknown(let health): return ["\(id) is \(health)\(reason)."]
+        }
+    }
+
+    private func times(_ number: Int) -> String { number == 1 ? "once" : "\(number) times" }
+
+    private func output(_ fact: ReplicaStatus) -> [String] {
+        guard let lines = fact.output, !lines.isEmpty else { return [] }
+        return ["Its last output:"] + lines.map { "    \($0)" }
+    }
+
+    private func because(_ fact: ReplicaStatus) -> String { fact.reason.isEmpty ? "" : ": \(fact.reason)" }
+
+    private func image(_ id: ContainerID, _ desired: DesiredApp) -> String {
+        desired.placed.service(of: id)?.image ?? ""
+    }
+
+    private func waiting(_ id: ContainerID, for node: NodeView, _ fact: ReplicaStatus?, _ desired: DesiredApp) -> String
+    {
+        let last = fact.map { " Last reported: \($0.words)." } ?? ""
+        let advice =
+            switch node.status {
+            case .dead, .left, .unknown: " \(outlook(desired.placed.service(of: id), node))"
+            case .alive, .suspect, .unreachable: ""
+            }
+        return "\(id) waits for its node: \(node.standing).\(last)\(advice)"
+    }
+
+    /// What becomes of a replica whose node is not alive.
+    private func outlook(_ service: Service?, _ node: NodeView) -> String {
+        let forget = "If \(node.id) does not come back: sctl cluster forget --move-apps \(node.id)."
+        guard let service else { return forget }
+        guard !picture.store.isForgotten(node.id) else {
+            return service.node == node.id
+                ? "\(node.id) was forgotten. To move it, remove \"node\" from the app file, and create the app again."
+                : "\(node.id) was forgotten. Another node takes it over, if one has room."
+        }
+        if let reason = service.reasonToStay { return "It does not move, as \(reason). \(forget)" }
+        guard service.lostAfter > .zero else { return "It does not move, as its lost_after is 0s. \(forget)" }
+        let limit = Healing.timeout(service.lostAfter, hasLeft: node.status == .left)
+        return "\(node.id) counts as lost after \(GoDuration.format(limit)). "
+            + "Then another node takes it over, if one has room."
+    }
+
+    /// Where a replica comes from that is on its way.
+    private func move(_ id: ContainerID, _ node: String, _ desired: DesiredApp, _ now: Int64) -> [String] {
+        guard let move = desired.moves[id] else { return [] }
+        let start = "\(id) went from \(move.from) to \(node) at \(time(move.since, now))"
+        switch move.reason {
+        case .lost:
+            let stays = move.isOver || desired.app.service(named: id.service)?.onReturn == .keepReplacement
+            let since = move.failedSince.map { ": failed since \(time($0, now))" } ?? ""
+            let version = RevisionIDs(picture.store).id(for: move.base)
+            let decision = move.base.isEmpty ? "" : "; decided by \(move.driver), for version \(version)"
+            return [
+                "\(start), because \(move.from) was lost\(since)\(decision).\(stays ? "" : " It returns when \(move.from) is back.")"
+            ]
+        case .drained: return ["\(start), because \(move.from) is being emptied."]
+        case .rebalanced: return ["\(start), because \(move.from) had more to do."]
+        case .requested: return ["\(start), as a person requested. It starts when its volumes are copied."]
+        }
+    }
+
+    private func removal(_ id: ContainerID) -> String { "\(id) is being removed from \(picture.own)." }
+}

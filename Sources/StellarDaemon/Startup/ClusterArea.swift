@@ -1,0 +1,113 @@
+import Logging
+import StellarAPI
+import StellarCore
+import StellarGossip
+import StellarRPC
+import StellarStore
+
+/// This node among the others: gossip with its keys, and calls to other nodes.
+struct ClusterArea: Sendable {
+    var gossip: NodeGossip
+    var keys: GossipKeySource.Found
+    var keyringFile: KeyringFile
+
+    static func make(_ context: DaemonContext, _ store: ReplicatedStore) throws -> ClusterArea {
+        context.identity?.clock.follow(store)
+        let file = KeyringFile(path: context.configuration.keyringPath)
+        let keys = try keys(context, file)
+        let gossip = try gossip(keys.keyring, context, AccessRecords(store: store))
+        context.problems.register(.node) { await gossip.problems() }
+        return ClusterArea(gossip: gossip, keys: keys, keyringFile: file)
+    }
+
+    private static func keys(_ context: DaemonContext, _ file: KeyringFile) throws -> GossipKeySource.Found {
+        let found = try GossipKeySource.load(context.configuration.gossipKey, file: file)
+        if let warning = found.warning { context.logger("gossip").warning("\(warning)") }
+        return found
+    }
+
+    private static func gossip(
+        _ keyring: Keyring?,
+        _ context: DaemonContext,
+        _ records: AccessRecords
+    ) throws -> NodeGossip {
+        let (configuration, logger) = (context.configuration, context.logger("gossip"))
+        let announcement = NodeAnnouncement(
+            address: configuration.announcedAddress,
+            labels: Labels(configuration.nodeLabels)
+        )
+        let limit = WireLimits.metadata - (context.identity == nil ? 0 : KeyProof.maximumBytes)
+        let left = try announcement.metadata(limit: limit).left
+        if !left.isEmpty {
+            logger.warning(
+                "the labels do not fit into what gossip carries (\(limit) bytes); other nodes do not see some of them",
+                metadata: ["labels": "\(left.joined(separator: ","))"]
+            )
+        }
+        for warning in configuration.gossipWarnings(isEncrypted: keyring != nil) { logger.warning("\(warning)") }
+        return try NodeGossip(
+            configuration,
+            keyring: keyring,
+            announcement: announcement,
+            encode: { [identity = context.identity] announcement, host in
+                let metadata = try announcement.metadata(limit: limit).bytes
+                guard let identity else { return metadata }
+                return try KeyProof.append(to: metadata, of: configuration.nodeID, at: host, key: identity.keyPair)
+            },
+            accepts: { [cluster = context.identity?.own.cluster] claim in
+                KeyProof.accepts(claim, keys: cluster.map { records.publicKeys(of: claim.node, in: $0) } ?? [])
+            },
+            logger: logger
+        )
+    }
+
+    /// What all nodes are asked for, and what changes something on all of them.
+    func operations(_ context: DaemonContext, _ store: ReplicatedStore) throws -> ClusterOperations {
+        ClusterOperations(
+            own: context.node,
+            gossip: gossip,
+            keyring: KeyringKeeper(keys.keyring, file: keyringFile, gossip: gossip),
+            store: store,
+            clients: try Self.clients(context, store)
+        )
+    }
+
+    /// The stores of the other nodes, over connections of their own: those of other calls are closed when a call is late.
+    static func storeClients(_ context: DaemonContext, _ cluster: ClusterOperations) throws -> StoreClients {
+        StoreClients(cluster: cluster, clients: try clients(context, cluster.store))
+    }
+
+    /// What keeps slots from running twice.
+    func leases(_ context: DaemonContext, _ disk: StoreArea, _ cluster: ClusterOperations) throws -> Leases {
+        Leases(
+            own: context.node.id,
+            book: disk.leases,
+            others: NodeLeases(cluster: cluster, clients: try Self.clients(context, disk.store)),
+            nodes: { [store = disk.store] in Set(store.machines) }
+        )
+    }
+
+    /// What notices at once that another daemon is gone.
+    func peerWatcher(_ context: DaemonContext, _ store: any StorePort) throws -> PeerWatcher {
+        PeerWatcher(gossip: gossip, clients: try Self.clients(context, store))
+    }
+
+    private static func clients(_ context: DaemonContext, _ store: any StorePort) throws -> NodeClients {
+        let tls = try context.identity?.client ?? context.configuration.clientTLS()
+        let records = AccessRecords(store: store)
+        let clients = NodeClients(
+            tls: tls,
+            isRemoved: records.isRemoved,
+            isRevoked: { records.isRevoked($0.keyFingerprint) },
+            logger: context.logger("rpc")
+        )
+        context.resources.add { await clients.close() }
+        return clients
+    }
+
+    /// Other nodes may send to this one from now on.
+    func bind(_ context: DaemonContext) async throws {
+        try await gossip.bind(context.configuration)
+        if keys.isNew, let keyring = keys.keyring { try keyringFile.save(keyring) }
+    }
+}

@@ -1,0 +1,53 @@
+import ServiceLifecycle
+import StellarCore
+import StellarNet
+import StellarStore
+
+extension DaemonParts {
+    /// Changes the host: bridge, firewall, folders, and the containers that an earlier run left.
+    func prepareHost() async throws {
+        try await network.prepare(context)
+        try await network.files.prepareDirectory()
+        try await runtime.reconciler.load()
+        await network.nodeNetwork.onSubnetChange { [runtime] in try await runtime.reconciler.readdress() }
+        // Before the API, so that the first container finds a node that is alone, or comes back, ready; the nameserver too.
+        try await network.nodeNetwork.load()
+    }
+
+    /// - Returns: What runs until the daemon stops, in the order in which it starts.
+    func start(_ api: APIService) throws -> [any ServiceLifecycle.Service] {
+        let (store, directory, gossip) = (disk.store, disk.directory, cluster.gossip)
+        let names = RemoteNames(
+            own: context.node.id,
+            store: store,
+            directory: directory,
+            gossip: gossip,
+            book: drain.book,
+            setUnreachable: { [network] in await network.network.setUnreachable($0) }
+        )
+        let peerWatcher = try cluster.peerWatcher(context, store)
+        let trust = StoreTrust(context.configuration, isEncrypted: cluster.keys.keyring != nil)
+        // What ran when the daemon stopped likely runs: the proxy goes on with it from the first moment.
+        names.readAll()
+        runtime.reconciler.announceKnown()
+        return [
+            StoreService(store: store),
+            AccessKeeper(parts: control.access, securing: control.securing, server: api.servers[0]),
+            ReconcileService(reconciler: runtime.reconciler, runtime: runtime.runtime, apps: apps),
+            StatusService(
+                reconciler: runtime.reconciler,
+                names: names,
+                forgotten: ForgottenNodes(store: store, gossip: gossip, forget: operations.forgetHere),
+                peerWatcher: peerWatcher,
+                capacity: .ofThisMachine(),
+                hasPeers: { await !gossip.peers().isEmpty }
+            ),
+            VolumeKeeper(volumes: runtime.volumes, reconciler: runtime.reconciler), RecordService(directory: directory),
+            NetworkKeeper(network: network.nodeNetwork),
+            ProxyKeeper(proxy: drain.proxy), MessageService(bus: bus, cluster: operations),
+            PortKeeper(ports: drain.ports), runtime.guards, MemoryService(),
+            ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),
+            StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust), api,
+        ]
+    }
+}

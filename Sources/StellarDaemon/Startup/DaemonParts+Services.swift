@@ -1,0 +1,144 @@
+import StellarCore
+import StellarRPC
+
+/// The services behind the API.
+extension DaemonParts {
+    var services: [RPCService] {
+        let health = HealthService(
+            startedAt: WallClock.now(),
+            problems: { [problems = context.problems] in await problems.current() },
+            warnings: control.permissions.isOpen ? [context.configuration.openWarning].compactMap(\.self) : [],
+            admissions: control.access?.admissions,
+            peers: { [operations] in await operations.nodes().filter { !$0.isSelf && $0.status == .alive } }
+        )
+        return clusterServices(health) + appServices + nodeServices(health)
+    }
+
+    /// Nodes, networks, names and the store.
+    private func clusterServices(_ health: HealthService) -> [RPCService] {
+        let (runtime, allowsForeign) = (runtime.runtime, context.configuration.foreignRecords)
+        return [
+            VersionService(runtime: runtime).service, health.service,
+            ClusterService(
+                cluster: operations,
+                health: health,
+                runtime: runtime,
+                permissions: control.permissions,
+                others: [NodeScheduleMethod(apps: apps).method]
+            ).service,
+            AccessService(parts: control.access, cluster: operations, securing: control.securing).service,
+            NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: drain.ports).service,
+            NameserverService(
+                directory: disk.directory,
+                nameserver: network.nameserver,
+                allowsForeign: allowsForeign,
+                bus: bus
+            ).service,
+            EventsService(bus: bus, events: logs(.events)).service,
+            proxyService.service, SchedulerService().service,
+            DatastoreService(store: disk.store, allowsForeignRecords: allowsForeign).service,
+        ]
+    }
+
+    private var proxyService: ProxyService { ProxyService(proxy: drain.proxy, cluster: operations) }
+
+    /// Apps, and what people do inside of their replicas.
+    private var appServices: [RPCService] {
+        let problems = context.problems
+        return [
+            NodeService(
+                runtime: runtime.runtime,
+                port: runtime.port,
+                apps: apps,
+                permissions: control.permissions
+            ).service,
+            ApplicationService(
+                apps: apps,
+                view: AppsView(reconciler: runtime.reconciler, nodes: { [operations] in await operations.nodes() }),
+                proxy: proxyService,
+                problems: { await problems.current(.containers) },
+                permissions: control.permissions,
+                bus: bus
+            ).service,
+            replicaService.service,
+            VolumeService(volumes: volumes, permissions: control.permissions).service,
+        ]
+    }
+
+    /// For other nodes alone.
+    private func nodeServices(_ health: HealthService) -> [RPCService] {
+        let reconciler = runtime.reconciler
+        return [
+            PeerAppsService(node: LocalNode(reconciler: reconciler)).service,
+            StoreExchangeService(store: disk.store).service,
+            PeerNodeService(
+                cluster: operations,
+                health: health,
+                runtime: runtime.runtime,
+                drain: drain.here,
+                holder: network.portHolder,
+                lease: { await reconciler.grant($0, to: $1, sent: $2) },
+                meter: meter,
+                volumes: volumes,
+                permissions: control.permissions,
+                bus: bus,
+                admissions: control.access?.admissions,
+                rotation: control.access?.rotation,
+                securing: control.securing
+            ).service,
+        ]
+    }
+
+    private var volumes: VolumeOperations {
+        VolumeOperations(cluster: operations, host: runtime.volumes, apps: apps)
+    }
+
+    private var meter: ReplicaMeter {
+        let (store, own) = (runtime.reconciler.store, operations.own.id)
+        return ReplicaMeter(
+            cluster: operations,
+            runtime: runtime.runtime,
+            namespace: context.configuration.namespace,
+            restarts: { store.fact(of: $0, on: own)?.restarts ?? 0 }
+        )
+    }
+
+    private func logs(_ content: ReplicaLogs.Content) -> ReplicaLogs {
+        ReplicaLogs(cluster: operations, files: network.files, book: runtime.reconciler.book, content: content)
+    }
+
+    private var replicaService: ReplicaService {
+        let book = runtime.reconciler.book
+        let search = ReplicaSearch(own: operations.own.id, book: book)
+        let temporary = TemporaryContainers(
+            prepare: { [reconciler = runtime.reconciler] in try await reconciler.prepare(temporary: $0, $1) },
+            make: { [reconciler = runtime.reconciler] in try await reconciler.make(temporary: $0) },
+            remove: { [reconciler = runtime.reconciler] in await reconciler.remove(temporary: $0) },
+            address: { [addresses = runtime.reconciler.addresses, own = operations.own.id] in
+                await addresses.address(of: $0.description, node: own)
+            },
+            mount: { [volumes = runtime.volumes] in try await volumes.mount($0, of: $1, $2) },
+            isChanging: { [volumes = runtime.volumes] in volumes.isChanging($0) }
+        )
+        return ReplicaService(
+            logs: logs(.output),
+            events: logs(.events),
+            commands: ReplicaCommands(
+                cluster: operations,
+                search: search,
+                runtime: runtime.runtime,
+                temporary: temporary,
+                reservations: runtime.port.reservations
+            ),
+            connections: ReplicaConnections(
+                cluster: operations,
+                search: search,
+                directory: disk.directory,
+                runtime: runtime.runtime,
+                temporary: temporary
+            ),
+            meter: meter,
+            permissions: control.permissions
+        )
+    }
+}

@@ -1,0 +1,140 @@
+import StellarCore
+import StellarNet
+import StellarStore
+
+/// All parts of the daemon, connected with each other. Making them changes nothing outside of the data directory.
+struct DaemonParts: Sendable {
+    var context: DaemonContext
+    var cluster: ClusterArea
+    var disk: StoreArea
+    var network: NetworkArea
+    var runtime: RuntimeArea
+    /// What all nodes are and say.
+    var operations: ClusterOperations
+    var apps: AppCoordinator
+    /// What leads requests to replicas on this node: the proxy and published ports.
+    var drain: ReplicaDrain
+    var storeClients: StoreClients
+    var control: AccessControl
+    var bus = MessageBus()
+
+    static func make(_ context: DaemonContext) async throws -> DaemonParts {
+        let disk = try await StoreArea.open(context)
+        let cluster = try ClusterArea.make(context, disk.store)
+        let network = try await NetworkArea.make(context, disk, gossip: cluster.gossip)
+        let operations = try cluster.operations(context, disk.store)
+        let book = LiveAppCache(store: disk.store, logger: context.logger("apps"))
+        let proxy = proxy(context, disk, book, operations)
+        let ports = ports(context, disk, network, book)
+        let drain = ReplicaDrain(cluster: operations, book: book, directory: disk.directory, proxy: proxy, ports: ports)
+        let runtime = RuntimeArea.make(
+            context,
+            disk,
+            network,
+            gossip: cluster.gossip,
+            book: book,
+            drain: drain,
+            leases: try cluster.leases(context, disk, operations)
+        )
+        let storeClients = try ClusterArea.storeClients(context, operations)
+        disk.store.connect(storeClients)
+        return DaemonParts(
+            context: context,
+            cluster: cluster,
+            disk: disk,
+            network: network,
+            runtime: runtime,
+            operations: operations,
+            apps: apps(context, network, runtime, operations, proxy),
+            drain: drain,
+            storeClients: storeClients,
+            control: AccessControl(
+                context,
+                AccessParts(context, operations, events: runtime.reconciler.events),
+                operations,
+                events: runtime.reconciler.events
+            ) { network.network.subnet }
+        )
+    }
+
+    private static func apps(
+        _ context: DaemonContext,
+        _ network: NetworkArea,
+        _ runtime: RuntimeArea,
+        _ cluster: ClusterOperations,
+        _ proxy: NodeProxy
+    ) -> AppCoordinator {
+        AppCoordinator(
+            reconciler: runtime.reconciler,
+            remote: { RemoteNode(view: $0, clients: cluster.clients) },
+            nodes: { await cluster.nodes() },
+            ports: PortCheck(
+                cluster,
+                front: [context.configuration.proxyHTTPPort, context.configuration.proxyHTTPSPort],
+                holder: network.portHolder
+            ),
+            isCutOff: { await network.nodeNetwork.isCutOff },
+            checkProxy: { try await proxy.check($0) },
+            logger: context.logger("apps")
+        )
+    }
+
+    private static func ports(
+        _ context: DaemonContext,
+        _ disk: StoreArea,
+        _ network: NetworkArea,
+        _ book: LiveAppCache
+    ) -> NodePorts {
+        let ports = NodePorts(
+            node: context.node.id,
+            book: book,
+            directory: disk.directory,
+            publish: { try await network.network.publish($0) },
+            holder: network.portHolder,
+            logger: context.logger("ports")
+        )
+        context.problems.register(.node) { await ports.problems }
+        return ports
+    }
+
+    private static func proxy(
+        _ context: DaemonContext,
+        _ disk: StoreArea,
+        _ book: LiveAppCache,
+        _ cluster: ClusterOperations
+    ) -> NodeProxy {
+        let configuration = context.configuration
+        let parts = ProxyParts(
+            stateDirectory: "\(configuration.stateDirectory)/proxy",
+            dataDirectory: "\(configuration.dataDirectory)/proxy",
+            ownProgram: Disk.ownProgram
+        )
+        let proxy = NodeProxy(
+            .init(
+                httpPort: configuration.proxyHTTPPort,
+                httpsPort: configuration.proxyHTTPSPort,
+                trustedProxies: configuration.proxyTrustedRanges,
+                authority: ACMEAuthority(
+                    directory: configuration.proxyACMEDirectory,
+                    roots: configuration.proxyACMERoots,
+                    email: configuration.proxyTLSEmail,
+                    account: configuration.proxyACMEAccount
+                ),
+                probeLimit: configuration.proxyHealthcheckInterval
+            ),
+            parts: parts,
+            book: book,
+            directory: disk.directory,
+            certificates: SharedCertificates(
+                storage: parts.storage,
+                store: disk.store,
+                keys: { await cluster.keyring.keys },
+                nodes: { await cluster.gossip.members().filter { $0.isSelf || $0.state == .alive }.map(\.name) },
+                logger: context.logger("proxy")
+            ),
+            logger: context.logger("proxy")
+        )
+        context.problems.register(.node) { await proxy.problems() }
+        return proxy
+    }
+}

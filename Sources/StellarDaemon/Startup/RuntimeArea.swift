@@ -1,0 +1,116 @@
+import Logging
+import StellarCore
+import StellarRuntime
+import StellarStore
+
+/// The containers of this node: containerd, and the reconciler that acts on it.
+struct RuntimeArea: Sendable {
+    var runtime: ContainerRuntime
+    var port: ContainerdPort
+    var reconciler: Reconciler
+    var volumes: HostVolumes
+    var guards: ContainerGuards
+
+    static func make(
+        _ context: DaemonContext,
+        _ disk: StoreArea,
+        _ network: NetworkArea,
+        gossip: NodeGossip,
+        book: LiveAppCache,
+        drain: ReplicaDrain,
+        leases: Leases
+    ) -> RuntimeArea {
+        let configuration = context.configuration
+        let runtime = ContainerRuntime(
+            address: configuration.containerdAddress,
+            namespace: configuration.namespace,
+            logger: context.logger("runtime")
+        )
+        context.resources.add { await runtime.close() }
+        let volumes = HostVolumes(
+            directory: "\(configuration.dataDirectory)/volumes",
+            node: context.node.id,
+            book: book,
+            policy: context.privilegePolicy,
+            containers: { try await runtime.containers(filters: []) },
+            logger: context.logger("volumes")
+        )
+        context.problems.register(.node) { volumes.work.problems }
+        let port = port(configuration, runtime, volumes)
+        let guards = ContainerGuards(context, disk, network.network, book)
+        let runner = runner(configuration, port, network, guards)
+        let reconciler = reconciler(context, disk, runner, gossip: gossip, book: book, drain: drain, leases: leases)
+        context.problems.register(.node) { [LogProgram.problem].compactMap { $0 } }
+        context.problems.register(.node) {
+            await [reconciler.problem, reconciler.book.problem].compactMap { $0 } + reconciler.unhealthy
+        }
+        return RuntimeArea(runtime: runtime, port: port, reconciler: reconciler, volumes: volumes, guards: guards)
+    }
+
+    private static func runner(
+        _ configuration: DaemonConfiguration,
+        _ port: ContainerdPort,
+        _ network: NetworkArea,
+        _ guards: ContainerGuards
+    ) -> SlotRunner {
+        SlotRunner(
+            runtime: port,
+            network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork),
+            files: network.files,
+            processes: HostProcesses(namespace: configuration.namespace),
+            probes: HostProbes(runtime: port.runtime),
+            puller: ImagePuller(runtime: port),
+            protect: guards.prepare
+        )
+    }
+
+    private static func port(
+        _ configuration: DaemonConfiguration,
+        _ runtime: ContainerRuntime,
+        _ volumes: HostVolumes
+    ) -> ContainerdPort {
+        var pullOptions = PullOptions()
+        if !configuration.registryHostsDirectories.isEmpty {
+            pullOptions.registry.hostsDirectories = configuration.registryHostsDirectories
+        }
+        return ContainerdPort(
+            runtime: runtime,
+            pullOptions: pullOptions,
+            allowedRuntimes: configuration.allowedRuntimes,
+            policy: volumes.policy,
+            stateDirectory: configuration.stateDirectory,
+            volumes: volumes.folders.directory,
+            usingVolumes: { try await volumes.using($0, $1) }
+        )
+    }
+
+    private static func reconciler(
+        _ context: DaemonContext,
+        _ disk: StoreArea,
+        _ runner: SlotRunner,
+        gossip: NodeGossip,
+        book: LiveAppCache,
+        drain: ReplicaDrain,
+        leases: Leases
+    ) -> Reconciler {
+        let store = disk.store
+        return Reconciler(
+            node: context.node,
+            runner: runner,
+            book: book,
+            journal: SlotJournal(database: disk.database),
+            addresses: disk.addresses,
+            directory: disk.directory,
+            awaitsOthers: {
+                guard await !gossip.peers().isEmpty else { return false }
+                let isAlone = await !gossip.members().contains { !$0.isSelf && $0.state == .alive }
+                return isAlone || !store.hasSynced
+            },
+            drained: { await drain($0, $1) },
+            announce: { await gossip.announce(isUnfit: $0) },
+            leases: leases,
+            events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),
+            logger: context.logger("reconcile")
+        )
+    }
+}

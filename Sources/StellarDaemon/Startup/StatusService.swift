@@ -1,0 +1,40 @@
+import ServiceLifecycle
+import StellarCore
+
+/// Reports this node's facts and follows those of the others, and whether they are there, until the daemon stops.
+struct StatusService: ServiceLifecycle.Service {
+    var reconciler: Reconciler
+    var names: RemoteNames
+    var forgotten: ForgottenNodes
+    var peerWatcher: PeerWatcher
+    var capacity: NodeCapacity
+    /// Whether other nodes are expected.
+    var hasPeers: @Sendable () async -> Bool = { false }
+
+    /// How long the first reports wait for another node and its clock. A new node whose own clock is a year ahead would move the
+    /// stamps of all nodes by a year.
+    private static let clockLimit = Duration.seconds(5)
+
+    private func awaitClock() async {
+        let end = ContinuousClock.now + Self.clockLimit
+        while ContinuousClock.now < end, !reconciler.store.hasExchanged, await hasPeers() {
+            guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
+        }
+    }
+
+    func run() async throws {
+        await cancelWhenGracefulShutdown {
+            await withDiscardingTaskGroup { group in
+                group.addTask {
+                    await awaitClock()
+                    async let capacity: Void = reconciler.keepReporting(capacity)
+                    await reconciler.reportStatus()
+                    await capacity
+                }
+                group.addTask { await names.run() }
+                group.addTask { await forgotten.run() }
+                group.addTask { await peerWatcher.run() }
+            }
+        }
+    }
+}

@@ -1,0 +1,79 @@
+import Logging
+import StellarCore
+import StellarStorage
+import StellarStore
+
+/// The node's disk: the database, the replicated store, and the books that are kept in them.
+struct StoreArea: Sendable {
+    var database: Database
+    var store: ReplicatedStore
+    var addresses: IPAllocator
+    var directory: ServiceDirectory
+    var leases: LeaseTable
+
+    static func open(_ context: DaemonContext) async throws -> StoreArea {
+        let configuration = context.configuration
+        let database = try await Database.open(path: "\(configuration.dataDirectory)/stellar.db")
+        context.resources.add { await database.close() }
+        try await claim(database, configuration)
+        let store = try await ReplicatedStore.open(
+            database,
+            node: configuration.nodeID,
+            logger: context.logger("store")
+        )
+        context.problems.register(.containers) { [store.problem].compactMap { $0 } }
+        context.problems.register(.node) { problems(of: store) }
+        let addresses = IPAllocator(store: store, database: database)
+        try await addresses.load()
+        let directory = ServiceDirectory(store: store)
+        for name in directory.load() {
+            context.logger("store").error(
+                "cannot decode stored nameserver records; they are left as they are",
+                metadata: ["name": "\(name)"]
+            )
+        }
+        return StoreArea(
+            database: database,
+            store: store,
+            addresses: addresses,
+            directory: directory,
+            leases: LeaseTable(in: configuration.stateDirectory)
+        )
+    }
+
+    /// What people should know of a store that works.
+    static func problems(of store: ReplicatedStore) -> [String] {
+        let quarantined = store.snapshot().quarantined.count
+        return [
+            quarantined == 0 ? nil : "\(quarantined) quarantined writes; accept or drop them: sctl cluster quarantine",
+            ClockCheck.problem(store.clockOffsets),
+            ClockCheck.problem(lead: store.stampLead, absent: store.absentMembers), store.exchangeProblem,
+        ].compactMap { $0 }
+    }
+
+    /// Notes the name of the node in its data directory, and refuses a directory of another node: none of that node's apps
+    /// would be this node's, and all their containers would end.
+    private static func claim(_ database: Database, _ configuration: DaemonConfiguration) async throws {
+        let (key, own) = ("node", configuration.nodeID)
+        let found = try await database.read { try Buckets($0).value(key, in: StoreBucket.store) }
+        guard let name = found.map({ String(decoding: $0, as: UTF8.self) }), name != own else {
+            if found == nil {
+                try await database.write { try Buckets($0).set(key, in: StoreBucket.store, to: Array(own.utf8)) }
+            }
+            return
+        }
+        throw StartError(
+            "DataDir: \(configuration.dataDirectory) belongs to the node \(name), and this one is named \(own); start it with "
+                + "--node-name \(name), or set another directory with --data-dir",
+            status: .badConfiguration
+        )
+    }
+}
+
+extension LeaseTable {
+    /// - Parameter directory: the state directory.
+    fileprivate convenience init(in directory: String) {
+        let file = LeaseFile(in: directory)
+        self.init(file.read().flatMap { LeaseGrants(text: $0) }) { file.write($0.text) }
+    }
+}

@@ -1,0 +1,176 @@
+import StellarAPI
+import StellarCore
+import StellarStore
+import StellarTestKit
+import Synchronization
+import Testing
+
+@testable import StellarDaemon
+
+/// Commands that have not written their record yet, because they pull images: all nodes know them and can end them.
+@Suite struct PendingCommandTests {
+    private let app = App.sample("demo", [.sample("web", replicas: 3)])
+
+    /// Runs `body` while the first pull on another node waits.
+    private func whilePulling(
+        _ nodes: FakeNodes,
+        _ command: @escaping @Sendable () async throws -> Void,
+        _ body: () async throws -> Void
+    ) async throws -> (any Error)? {
+        nodes.state.withLock {
+            $0.tamper = { call, _ in if call == "prepare" { try await Task.sleep(for: .seconds(3600)) } }
+        }
+        async let outcome = failure(command)
+        try await eventually("the others know of it") {
+            try await nodes.exchangeAll()
+            return try nodes["n3"].store.notices(of: ["n1"], AppCache()).isEmpty ? nil : true
+        }
+        try await body()
+        return await outcome
+    }
+
+    private func failure(_ body: () async throws -> Void) async -> (any Error)? {
+        do {
+            try await body()
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    @Test func aFirstCreateIsSeenAndEndedByAnotherNode() async throws {
+        try await FakeNodes.with { nodes in
+            let (one, other) = (try nodes["n1"], try nodes["n3"])
+            let error = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
+                let shown = try await other.view.application("demo")
+                #expect(shown.services.map(\.status.state) == ["pulling", "pulling", "pulling"])
+                #expect(try App(request: shown.definition) == app)
+                #expect(await other.view.applications().map(\.name) == ["demo"])
+                #expect(try await other.view.why("demo").joined().contains("sctl apps delete demo"))
+                try await other.apps.delete("demo") { _ in }
+                try await nodes.exchangeAll()
+            }
+            #expect((error as? AppError)?.code == .aborted)
+            try await nodes.exchangeAll()
+            #expect(await other.view.applications().isEmpty)
+            for name in ["n1", "n2", "n3"] { #expect(try nodes[name].host.things.isEmpty) }
+            await #expect(throws: AppError.self) { try await other.apps.delete("demo") { _ in } }
+        }
+    }
+
+    @Test func aChangeIsExplainedWhileItsImagesArePulled() async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            try await one.apps.create(app) { _ in }
+            var changed = app
+            changed.services[0].process.env = ["A=1"]
+            let new = changed
+            _ = try await whilePulling(nodes, { try await one.apps.create(new) { _ in } }) {
+                let lines = try await nodes["n3"].view.why("demo")
+                #expect(lines.contains { $0.contains("is pulling the images") && $0.contains("n1") }, "\(lines)")
+                #expect(nodes.running.values.joined().count == 3)
+                try await one.apps.delete("demo") { _ in }
+            }
+        }
+    }
+
+    /// What was acknowledged while an earlier command pulled images holds.
+    @Test(arguments: ["n1", "n3"]) func aLaterCommandIsNotUndone(_ name: String) async throws {
+        try await FakeNodes.with { nodes in
+            let (one, other) = (try nodes["n1"], try nodes[name])
+            try await one.apps.create(app) { _ in }
+            try await nodes.exchangeAll()
+            var changed = app
+            changed.services[0].process.env = ["A=1"]
+            let new = changed
+            let error = try await whilePulling(nodes, { try await one.apps.create(new) { _ in } }) {
+                if name == "n3" { try await other.apps.scale("demo", to: 2) { _ in } }
+                try await other.apps.create(app) { _ in }
+                try await nodes.exchangeAll()
+            }
+            #expect((error as? AppError)?.code == .aborted, "\(String(describing: error))")
+            try await nodes.exchangeAll()
+            #expect(one.reconciler.book.current.apps["demo"]?.app == app)
+        }
+    }
+
+    /// Two creates pull images at the same time, and the earlier one is done first.
+    @Test func theLaterOfTwoCreatesHolds() async throws {
+        try await FakeNodes.with { nodes in
+            let (one, other) = (try nodes["n1"], try nodes["n3"])
+            let hasImages = Mutex(false)
+            nodes.state.withLock {
+                $0.tamper = { call, _ in
+                    while call == "prepare", !hasImages.withLock({ $0 }) {
+                        try await Task.sleep(for: .milliseconds(10))
+                    }
+                }
+            }
+            async let outcome = failure { try await one.apps.create(app) { _ in } }
+            try await eventually("the others know of the earlier one") {
+                try await nodes.exchangeAll()
+                return other.store.notices(of: ["n1"], AppCache()).isEmpty ? nil : true
+            }
+            var later = DesiredApp(app: app, assignment: Assignment(), createdAt: 1)
+            later.command = AppCoordinator.createCommand
+            try await other.store.write([StoreChange(NodeStatusKeys.commandKey("n3", "demo"), later.encoded)])
+            try await nodes.exchangeAll()
+            hasImages.withLock { $0 = true }
+            let error = await outcome as? AppError
+            // n3 goes on with what it finds there: that may already be done.
+            let words = ["a later create of demo on n3", "a later command (create) changed demo on n3"]
+            #expect(words.contains { error?.message.contains($0) ?? false }, "\(String(describing: error))")
+        }
+    }
+
+    @Test func aDaemonGoesOnWithACommandAfterARestart() async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            _ = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
+                try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
+            }
+            try await eventually("it runs") { nodes.running.values.joined().count == 3 ? true : nil }
+            try await eventually("nothing is under way") {
+                try nodes["n1"].store.notices(of: ["n1"], AppCache()).isEmpty ? true : nil
+            }
+        }
+    }
+    @Test(arguments: [false, true])
+    func aDaemonThatLostItsDiskLearnsOfItsCommandsFromOthers(isOver: Bool) async throws {
+        try await FakeNodes.with { nodes in
+            if isOver {
+                try await nodes["n1"].apps.create(app) { _ in }
+                try await nodes["n1"].apps.delete("demo") { _ in }
+            }
+            let desired = DesiredApp(app: app, assignment: Assignment(), createdAt: 1)
+            let stamp = StoreStamp(rawValue: 1 << 40)
+            let key = NodeStatusKeys.commandKey("n1", "demo")
+            try await nodes["n1"].store.take([StoreEntry(key, desired.encoded, stamp: stamp, origin: "n1")])
+            // It goes on with one that no other command came after.
+            try await eventually("the command has its outcome") {
+                let isKnown = try nodes["n1"].store.value(key.bucket, key.key) != nil
+                return !isKnown && nodes.running.values.joined().count == (isOver ? 0 : 3) ? true : nil
+            }
+        }
+    }
+
+    @Test(arguments: ["start", "scale"]) func anInterruptedCommandDoesNotBecomeADeploy(verb: String) async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            try await one.apps.create(app) { _ in }
+            let images = try one.apps.book.current.desired("demo").images
+            try await one.apps.stop("demo") { _ in }
+            one.host.state.withLock { $0.pushes[app.services[0].image] = 1 }
+            let command: @Sendable () async throws -> Void = {
+                if verb == "start" { return try await one.apps.start("demo") { _ in } }
+                try await one.apps.scale("demo", to: 3) { _ in }
+            }
+            _ = try await whilePulling(nodes, command) {
+                try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
+            }
+            try await eventually("it runs") { nodes.running.values.joined().count == 3 ? true : nil }
+            let after = try nodes["n1"].apps.book.current.desired("demo")
+            #expect(after.images == images && after.stopped.isEmpty && after.scaled.isEmpty == (verb == "start"))
+        }
+    }
+}

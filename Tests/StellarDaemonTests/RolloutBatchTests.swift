@@ -1,0 +1,208 @@
+import StellarCore
+import Testing
+
+@testable import StellarDaemon
+
+/// The turns of a rollout, without any node.
+@Suite struct RolloutBatchTests {
+    private let nodes = ["n1", "n2", "n3"].map { Node(id: $0) }
+
+    private func app(_ replicas: Int, _ image: String, _ change: (inout Service) -> Void = { _ in }) -> App {
+        var service = Service(name: "web", image: "docker.io/library/\(image):latest", replicas: replicas)
+        change(&service)
+        return App(name: "shop", services: [service])
+    }
+
+    private func desired(_ app: App, keeping previous: Assignment = Assignment()) throws -> DesiredApp {
+        let assignment = try Placement.assign(app, to: PlacementInput(nodes: nodes), keeping: previous)
+        return DesiredApp(app: app, assignment: assignment, createdAt: 1)
+    }
+
+    /// All that runs after each turn: `new` for the new form.
+    private func turns(from old: App, to new: App, away: Set<String> = []) throws -> [[String]] {
+        let before = try desired(old)
+        var input = PlacementInput(nodes: nodes.filter { !away.contains($0.id) })
+        input.unavailable = nodes.filter { away.contains($0.id) }
+        var state = try desired(new, keeping: before.assignment).rollout(from: before)
+        var turns: [[String]] = []
+        while state.rollout != nil {
+            try #require(turns.count < 100)
+            state = try state.next(input)
+            let former = state.rollout?.services ?? [:]
+            turns.append(state.assignment.entries.map { "\($0.slot.replica)\(former[$0.slot] == nil ? " new" : "")" })
+        }
+        return turns
+    }
+
+    @Test func aNewReplicaComesFirstAndThenTheOthersAreReplacedWhereTheyAre() throws {
+        let turns = try turns(from: app(3, "v1"), to: app(3, "v2"))
+        #expect(
+            turns == [
+                ["0", "1", "2", "3 new"], ["0", "1", "2 new", "3 new"], ["0", "1 new", "2 new", "3 new"],
+                ["1 new", "2 new", "3 new"],
+            ]
+        )
+    }
+
+    @Test func aSingleReplicaGivesWayToItsSuccessor() throws {
+        #expect(try turns(from: app(1, "v1"), to: app(1, "v2")) == [["0", "1 new"], ["1 new"]])
+    }
+
+    @Test func whatWritesToFoldersOfItsNodeStopsFirst() throws {
+        let keeps = { (service: inout Service) in
+            service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]
+        }
+        #expect(
+            try turns(from: app(2, "v1", keeps), to: app(2, "v2", keeps)) == [
+                ["0", "1 new"], ["0 new", "1 new"], ["0 new", "1 new"],
+            ]
+        )
+    }
+
+    @Test(arguments: [1, 2, 3, 7], [1, 2, 3, 7])
+    func thereAreNeverFewerReplicasThanBeforeNorManyMore(_ replicas: Int, _ parallel: Int) throws {
+        let new = app(replicas, "v2") { $0.update.maxParallel = parallel }
+        let before = try desired(app(replicas, "v1"))
+        var state = try desired(new, keeping: before.assignment).rollout(from: before)
+        while state.rollout != nil {
+            let next = try state.next(PlacementInput(nodes: nodes))
+            let (now, then) = (state.placed, next.placed)
+            let kept = state.assignment.entries.count {
+                now.service(of: $0.slot) == then.service(of: $0.slot) && then.assignment[$0.slot] != nil
+            }
+            #expect(kept >= min(replicas, state.assignment.count - parallel))
+            #expect(next.assignment.count <= replicas + parallel)
+            state = next
+        }
+        #expect(state.assignment.count == replicas)
+    }
+
+    @Test func theNumberOfReplicasMayChangeToo() throws {
+        let more = try turns(from: app(1, "v1"), to: app(3, "v2"))
+        #expect(more.first == ["0", "1 new"] && more.last?.count == 3)
+        let fewer = try turns(from: app(3, "v1"), to: app(1, "v2"))
+        #expect(fewer.last?.count == 1)
+        #expect(try turns(from: app(3, "v1"), to: app(0, "v2")) == [])
+    }
+
+    /// Nodes that cannot be reached get the new form when it has proved itself on the others.
+    @Test func replicasOfUnavailableNodesChangeLast() throws {
+        let turns = try turns(from: app(3, "v1"), to: app(3, "v2"), away: ["n1"])
+        #expect(turns.prefix(2).allSatisfy { $0.contains("0") } && turns.count == 4)
+        #expect(turns.last?.contains("0 new") == true && turns.last?.count == 3)
+    }
+
+    @Test func aChangeThatNeedsNoNewProcessIsNoRollout() throws {
+        let before = try desired(app(3, "v1"))
+        let new = app(3, "v1") {
+            $0.healthCheck = HealthCheck(probe: .tcp(port: 80))
+            $0.update.maxParallel = 2
+        }
+        #expect(try desired(new, keeping: before.assignment).rollout(from: before).rollout == nil)
+    }
+
+    @Test func aRollbackRemovesWhatFailedFirst() throws {
+        let before = try desired(app(3, "v1"))
+        let input = PlacementInput(nodes: nodes)
+        let first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before).next(input)
+        let bad = try #require(first.assignment.entries.last?.slot)
+        let back = try first.rollback(input, broken: [bad], because: "it fails")
+        #expect(back.app == before.app && back.assignment == before.assignment && back.rollout == nil)
+        #expect(back.rollbackReason == "it fails")
+        // In the middle, too, and when a later command came in between.
+        let second = try first.next(input)
+        let third = try desired(app(3, "v3"), keeping: second.assignment).rollout(from: second)
+        #expect(third.rollout?.former.first?.app == before.app && third.rollout?.former.count == 2)
+        var again = try third.next(input).rollback(input, broken: [], because: "it fails")
+        for _ in 0..<20 where again.rollout != nil { again = try again.next(input) }
+        #expect(again.app == before.app && again.rollout == nil && again.assignment.count == 3)
+    }
+
+    /// Another node may write anything.
+    @Test func formerReplicasThatAreNowhereEndTheRollout() throws {
+        var state = try desired(app(2, "v2"))
+        let lost = ContainerID(app: "shop", service: "web", replica: 9)
+        state.rollout = Rollout(former: [Rollout.Form(app: app(2, "v1"), images: [:], slots: [lost])])
+        #expect(try state.next(PlacementInput(nodes: nodes)).rollout == nil)
+    }
+
+    @Test func appsThatAreTooLargeForTwoFormsInARecordChangeAtOnce() throws {
+        func large(_ version: String) -> App {
+            app(3, version) { $0.process.env = (0..<150).map { "V\($0)=" + String(repeating: "x", count: 4000) } }
+        }
+        let (before, input) = (try desired(large("v1")), PlacementInput(nodes: nodes))
+        #expect(try AppCoordinator.changed(to: large("v2"), from: before, [:], input, 1).rollout == nil)
+        #expect(try AppCoordinator.changed(to: app(3, "v2"), from: before, [:], input, 1).rollout != nil)
+    }
+
+    @Test func theRecordOfARolloutKeepsEverything() throws {
+        let before = try desired(app(3, "v1"))
+        var first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before)
+            .next(PlacementInput(nodes: nodes)).paused(because: "why not")
+        first.images = ["docker.io/library/v2:latest": "sha256:" + String(repeating: "a", count: 64)]
+        first.rollbackReason = "it fails"
+        #expect(try DesiredApp(encoded: first.encoded) == first)
+    }
+
+    @Test func replicasOfCordonedNodesChangeInTurnsToo() throws {
+        let before = try desired(app(3, "v1"))
+        var input = PlacementInput(nodes: [Node(id: "n4")], unavailable: nodes)
+        input.cordoned = Set(nodes.map(\.id))
+        let first = try AppCoordinator.changed(to: app(3, "v2"), from: before, [:], input, 1)
+        #expect(first.rollout?.slots.count == 3 && first.assignment.entries.count == 4)
+    }
+
+    /// Another number would have another volume.
+    @Test func aRollbackKeepsTheReplicaWhoseImageHasAVolume() throws {
+        let (old, new) = (app(1, "v1"), app(1, "v2"))
+        var (before, input) = (try desired(old), PlacementInput(nodes: nodes))
+        (before.imagesWithVolumes, input.imagesWithVolumes) = ([old.services[0].image], [new.services[0].image])
+        let first = try AppCoordinator.changed(to: new, from: before, [:], input, 1)
+        let back = try first.rollback(PlacementInput(nodes: nodes), broken: [], because: "it failed")
+        #expect(back.app == old && back.assignment == before.assignment)
+    }
+
+    @Test(arguments: [false, true]) func aReplicaThatNeverWorksHasADeadline(goesOn: Bool) {
+        let service = app(1, "v2") { $0.update.onFailure = goesOn ? .proceed : .rollback }.services[0]
+        let (id, start) = (ContainerID(app: "shop", service: "web", replica: 0), ContinuousClock.now)
+        let replicas = [RolloutGate.Replica(id: id, node: "n1", service: service, specification: .init(of: service))]
+        var gate = RolloutGate(now: start)
+        let deadline = start + service.update.progressDeadline
+        #expect(gate.verdict(replicas, now: deadline - .seconds(1)) == .wait([id]))
+        _ = gate.verdict(replicas, now: deadline)
+        switch gate.verdict(replicas, now: deadline) {
+        case .passed: #expect(goesOn)
+        case .failed(let failed, _): #expect(!goesOn && failed == id)
+        case .wait: Issue.record("it still waits")
+        }
+    }
+
+    @Test func anOldReplicaDoesNotGiveWayToANewOneWhoseNodeDied() throws {
+        let before = try desired(app(1, "v1"))
+        let first = try AppCoordinator.changed(to: app(1, "v2"), from: before, [:], PlacementInput(nodes: nodes), 1)
+        let dead = try #require(first.assignment.entries.last?.node)
+        let next = try first.next(PlacementInput(nodes: nodes.filter { $0.id != dead }, unavailable: [Node(id: dead)]))
+        #expect(next.rollout?.slots.count == 1 && next.assignment.entries.count == 2 && next.ids(on: dead).isEmpty)
+        // Where no node takes another replica, the old one changes where it is.
+        var full = PlacementInput(nodes: [], unavailable: nodes)
+        full.cordoned = Set(nodes.map(\.id)).subtracting([dead])
+        #expect(try first.next(full).assignment == before.assignment)
+    }
+
+    @Test func aReplicaThatGetsHealthyAndThenFailsClosesTheGate() {
+        let service = app(1, "v2") { $0.update.progressDeadline = .seconds(60) }.services[0]
+        let (id, start) = (ContainerID(app: "shop", service: "web", replica: 0), ContinuousClock.now)
+        var replica = RolloutGate.Replica(id: id, node: "n1", service: service, specification: .init(of: service))
+        replica.fact = ReplicaStatus(SlotStatus(state: .running), endpoints: [])
+        replica.fact?.healthReason = "status 503"
+        var gate = RolloutGate(now: start)
+        let steps: [(Health, RolloutGate.Verdict)] = [
+            (.starting, .wait([id])), (.healthy, .passed), (.unhealthy, .failed(id, "it is unhealthy: status 503")),
+        ]
+        for (health, verdict) in steps {
+            replica.fact?.health = .known(health)
+            #expect(gate.verdict([replica], now: start) == verdict)
+        }
+        #expect(gate.words(replica, now: start + .seconds(23)).hasSuffix("40s left; not healthy yet: status 503"))
+    }
+}
