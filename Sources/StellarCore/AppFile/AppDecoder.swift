@@ -16,7 +16,7 @@ struct AppDecoder {
                 "is empty; an app has at least one service"
             )
         }
-        if places.count > AppFile.maximumServices {
+        if reader.appliesLimits, places.count > AppFile.maximumServices {
             tooMany(places.count, "services", AppFile.maximumServices, fields.path("services"), places[0].node.offset)
             return nil
         }
@@ -115,7 +115,7 @@ struct AppDecoder {
         _ fields: DocumentReader.Fields,
         _ field: String
     ) -> Bool {
-        guard elements.count > AppFile.maximumListLength else { return true }
+        guard reader.appliesLimits, elements.count > AppFile.maximumListLength else { return true }
         tooMany(elements.count, "entries", AppFile.maximumListLength, fields.path(field), fields.offset(field))
         return false
     }

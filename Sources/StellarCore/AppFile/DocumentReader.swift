@@ -7,7 +7,12 @@ package struct DocumentReader {
     /// The most errors in a list; the last entry is the number of the others.
     package static let maximumErrors = 1000
 
-    package init() {}
+    /// Whether to check the ranges of durations and the lengths of lists. False for stored documents.
+    let appliesLimits: Bool
+
+    package init(appliesLimits: Bool = true) {
+        self.appliesLimits = appliesLimits
+    }
 
     /// Adds an error at a place.
     package mutating func report(_ path: String, at offset: Int, _ message: String) {
@@ -200,7 +205,7 @@ package struct DocumentReader {
             report(fields.path(name), at: node.offset, "\(quoted(text)) is not \(example)\(fix)")
             return nil
         }
-        guard range.contains(value) else {
+        guard range.contains(value) || !appliesLimits && value > .zero else {
             let (low, high) = (GoDuration.format(range.lowerBound), GoDuration.format(range.upperBound))
             report(fields.path(name), at: node.offset, "\(quoted(text)) is out of range (\(low) to \(high))")
             return nil

@@ -1,0 +1,79 @@
+// Stored apps were validated when they were deployed, possibly by a release with different rules. They must stay readable
+// when a rule becomes stricter, but they must never be read as something else: ignoring `"isolated": true` or a
+// `basic_auth` entry would expose a service. So a stored app may break rules, as long as decoding it loses nothing.
+extension AppFile {
+    /// Decodes an app that a daemon wrote, without the validation that applies to user input.
+    ///
+    /// Limits on sizes, counts and durations are not applied, and neither are rules that combine several fields.
+    ///
+    /// - Throws: ``AppFileErrors`` if part of the document would be lost: an unknown field, or a value that is malformed.
+    package static func decodeStored(_ document: JSONNode) throws(AppFileErrors) -> App {
+        try decodeLosslessly(document, encode: node(of:)) { $0.app(document) }
+    }
+
+    /// Decodes a service that a daemon wrote, by the same rules as ``decodeStored(_:)``.
+    package static func decodeStoredService(_ document: JSONNode) throws(AppFileErrors) -> Service {
+        try decodeLosslessly(document, encode: node(of:)) { $0.service(document, "service") }
+    }
+
+    private static func decodeLosslessly<Value>(
+        _ document: JSONNode,
+        encode: (Value) -> JSONNode,
+        decode: (inout AppDecoder) -> Value?
+    ) throws(AppFileErrors) -> Value {
+        var decoder = AppDecoder(reader: DocumentReader(appliesLimits: false))
+        let value = decode(&decoder)
+        let errors = decoder.reader.errors(in: nil)
+        guard let value, errors.isEmpty || encode(value).normalized == document.normalized else {
+            throw AppFileErrors(errors)
+        }
+        return value
+    }
+}
+
+extension JSONNode {
+    /// The node without offsets and with members sorted by name, so that documents with the same content are equal.
+    fileprivate var normalized: JSONNode {
+        switch value {
+        case .array(let elements):
+            JSONNode(.array(elements.map(\.normalized)))
+        case .object(let members):
+            JSONNode(.object(members.sorted { $0.name < $1.name }.map { Member($0.name, $0.node.normalized) }))
+        default:
+            JSONNode(value)
+        }
+    }
+}
+
+extension App: Codable {
+    /// Decodes an app from the string that ``encode(to:)`` wrote.
+    ///
+    /// This is meant for stored apps, and does not validate them. It fails if the app has an unknown field or a malformed
+    /// value, because ignoring a setting can be unsafe. Use `AppFile.parse` for user input.
+    public init(from decoder: any Decoder) throws {
+        self = try AppFile.decodeStored(JSONNode(stringIn: decoder))
+    }
+
+    /// Encodes the app as one string, which holds its app file without white space.
+    public func encode(to encoder: any Encoder) throws {
+        try AppFile.node(of: self).text(indented: false).encode(to: encoder)
+    }
+}
+
+extension Service: Codable {
+    /// Decodes a stored service, by the same rules as ``App/init(from:)``.
+    public init(from decoder: any Decoder) throws {
+        self = try AppFile.decodeStoredService(JSONNode(stringIn: decoder))
+    }
+
+    /// Encodes the service as one string, which holds its part of an app file without white space.
+    public func encode(to encoder: any Encoder) throws {
+        try AppFile.node(of: self).text(indented: false).encode(to: encoder)
+    }
+}
+
+extension JSONNode {
+    fileprivate init(stringIn decoder: any Decoder) throws {
+        self = try JSONReader.read(Array(String(from: decoder).utf8), maximumSize: AppFile.maximumSize)
+    }
+}
