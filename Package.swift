@@ -80,14 +80,7 @@ let package = Package(
     targets: [
         // Executables: parse, wire, render.
         executable("stellar", ["StellarAPI", "StellarDaemon", "StellarCore", argumentParser, logging]),
-        executable(
-            "sctl",
-            [
-                "StellarAPI", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", argumentParser,
-                logging,
-                protobuf,
-            ] + nio
-        ),
+        executable("sctl", ["StellarCLI"]),
         executable("stellar-log", ["StellarLogs"]),
         executable(
             "stellar-cni-ipam",
@@ -98,6 +91,14 @@ let package = Package(
         executable("gossip-node", ["StellarGossip", logging] + nio),
         // The hosts of the tests, left up for people.
         executable("stellar-lab", ["StellarTestKit", argumentParser]),
+
+        library(
+            "StellarCLI",
+            [
+                "StellarAPI", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", argumentParser,
+                logging, protobuf,
+            ] + nio
+        ),
 
         // The daemon joins the three engines below, which never import each other.
         library(
@@ -208,7 +209,7 @@ let package = Package(
         tests(
             "SctlTests",
             [
-                "sctl", "StellarAPI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarTestKit",
+                "sctl", "StellarAPI", "StellarCLI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarTestKit",
                 argumentParser, protobuf,
             ]
         ),

@@ -1,6 +1,6 @@
 import Synchronization
 
-@testable import sctl
+@testable import StellarCLI
 
 /// A console that remembers what was written to it.
 final class Transcript: Sendable {

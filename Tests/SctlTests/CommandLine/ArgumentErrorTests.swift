@@ -1,6 +1,6 @@
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("Wrong arguments")
 struct ArgumentErrorTests {

@@ -1,7 +1,7 @@
 import StellarRPC
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("Errors as they are printed")
 struct FailureTests {

@@ -2,7 +2,7 @@ import Glibc
 import StellarTestKit
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 /// The completion scripts in real shells.
 @Suite("Completion in real shells", .timeLimit(.minutes(10)))

@@ -5,7 +5,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 /// Clusters that this machine knows by name, and those that it reaches through ssh.
 @Suite(.timeLimit(.minutes(5)))

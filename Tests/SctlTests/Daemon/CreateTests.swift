@@ -4,7 +4,7 @@ import StellarRPCProtobuf
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("apps create against a server", .timeLimit(.minutes(10)))
 struct CreateTests {

@@ -6,7 +6,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 /// The built program, as scripts use it.
 @Suite("The program", .timeLimit(.minutes(10)))

@@ -6,7 +6,7 @@ import StellarRPCProtobuf
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("Verbs against a server", .timeLimit(.minutes(10)))
 struct VerbTests {

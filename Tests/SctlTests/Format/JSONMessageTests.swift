@@ -5,7 +5,7 @@ import StellarRPC
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("JSON")
 struct JSONMessageTests {

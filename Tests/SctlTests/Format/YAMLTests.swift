@@ -1,7 +1,7 @@
 import StellarCore
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 struct YAMLTests {
     @Test func textIsInQuotesWhereItCouldBeSomethingElse() throws {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("Progress as drawn frames")
 struct ProgressFrameTests {

@@ -5,7 +5,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("cluster keys")
 struct ClusterKeysTests {

@@ -2,7 +2,7 @@ import StellarAPI
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("cluster")
 struct ClusterTests {

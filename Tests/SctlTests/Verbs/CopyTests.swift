@@ -2,7 +2,7 @@ import StellarAPI
 import StellarTestKit
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 struct CopyTests {
     @Test func aNameBeforeAColonIsAContainer() {

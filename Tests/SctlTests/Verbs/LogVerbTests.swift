@@ -3,7 +3,7 @@ import StellarAPI
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("Lines of logs and events, and the replicas")
 struct LogVerbTests {

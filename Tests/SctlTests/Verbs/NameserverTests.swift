@@ -3,7 +3,7 @@ import StellarCore
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("nameserver")
 struct NameserverTests {

@@ -4,7 +4,7 @@ import StellarRPCProtobuf
 import SwiftProtobuf
 import Testing
 
-@testable import sctl
+@testable import StellarCLI
 
 @Suite("The state of all nodes", .timeLimit(.minutes(10)))
 struct StatusVerbTests {

@@ -1,0 +1,87 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+import SwiftProtobuf
+
+struct ClusterNodes: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "nodes",
+        abstract: "List the nodes, and the hosts that wait to join.",
+        usage: "sctl [global options] cluster nodes"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        // Text has no room for the peers that each node sees, nor for its problems.
+        let detail: ClusterHealthRequest.Detail = globals.output == .table ? .host : .all
+        let nodes = try await withClient { try await $0.cluster.health(detail) }.byID
+        switch globals.output {
+        case .table: console.writeOut(Self.table(nodes, now: Int64(time(nil))))
+        case .json: console.print(nodes.jsonText)
+        }
+        if nodes.contains(where: { !$0.health.waiting.isEmpty }) {
+            console.note("To approve a waiting host, run: sctl cluster admit")
+        }
+    }
+
+    /// - Parameter now: seconds since 1970.
+    static func table(_ nodes: [ClusterNodeHealth], now: Int64) -> String {
+        var table = Table("NAME", "ADDR", "OS", "UPTIME", "CPUS", "MEMORY (USED)", "STATUS", "LAST SEEN")
+        for node in nodes {
+            table.add(
+                node.node.id,
+                node.node.address,
+                node.health.operatingSystem,
+                node.health.uptime(now: now),
+                node.hasHealth ? "\(node.health.cpus)" : "",
+                node.health.memory,
+                node.node.statusAndConflict,
+                node.node.lastSeen(now: now)
+            )
+        }
+        for host in nodes.flatMap(\.health.waiting) {
+            table.add(host.name, host.address, "", "", "", "", "waiting", "")
+        }
+        return table.text
+    }
+}
+
+extension [ClusterNodeHealth] {
+    var byID: [ClusterNodeHealth] { sorted { $0.node.id < $1.node.id } }
+}
+
+extension ClusterNode {
+    /// A daemon that reports no status lists only nodes that responded.
+    var statusText: String { status.isEmpty ? "alive" : status }
+
+    /// Two machines with one name are one row, which must not look as if all were well.
+    var statusAndConflict: String {
+        [status, scheduling, conflict.isEmpty ? "" : "name also at \(conflict)"].filter { !$0.isEmpty }.joined(
+            separator: ", "
+        )
+    }
+
+    /// - Parameter now: seconds since 1970.
+    func lastSeen(now: Int64) -> String {
+        guard hasLastSeen else { return "" }
+        return nodeStatus == .alive ? "now" : lastSeen.lastSeen(now: now)
+    }
+}
+
+extension HealthNodeHealth {
+    /// Empty for a node that did not answer.
+    var operatingSystem: String { osName.isEmpty ? "" : "\(osName) (\(osVersion))" }
+
+    func uptime(now: Int64) -> String {
+        guard hasStartedAt else { return "" }
+        return startedAt.age(now: now)
+    }
+
+    /// Used of total; empty for a node that did not answer.
+    var memory: String {
+        guard memoryTotal != 0 else { return "" }
+        return "\(HumanSize.format(UInt64(max(0, memoryUsed)))) / \(HumanSize.format(UInt64(max(0, memoryTotal))))"
+    }
+}

@@ -1,0 +1,100 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+import StellarRPC
+
+/// The entry point of `sctl`: parses the arguments, runs one command and reports its errors.
+package enum SctlMain {
+    /// Runs the command line of this process, then exits with an ``SctlExit`` code.
+    package static func main() {
+        FileBytes.openStandardDescriptors()
+        // With `sctl … | head`, a write to the closed pipe returns an error instead of killing the process.
+        signal(SIGPIPE, SIG_IGN)
+        MainThread.run {
+            let status = await run(arguments: Array(CommandLine.arguments.dropFirst()), console: .standard)
+            // `_exit` skips OpenSSL's slow exit handler.
+            fflush(nil)
+            _exit(status.rawValue)
+        }
+    }
+
+    static func run(arguments: [String], console: Console) async -> SctlExit {
+        await Console.$current.withValue(console) {
+            switch CommandTopics.find(arguments) {
+            case .unknown(let word, let group):
+                console.note("No help topic for '\(word.singleLine)'")
+                if let similar = CommandTopics.similar(to: word, in: group) {
+                    console.note("Did you mean: sctl \(similar)")
+                }
+                return .unknownCommand
+            case .help(let path):
+                console.print(HelpText.ownOptionsFirst(Sctl.helpMessage(for: CommandTopics.command(at: path))))
+                return .ok
+            case .parse(let path, let own):
+                return await run(console: console) { try parse(arguments, path: path, own: own) }
+            }
+        }
+    }
+
+    /// Parses the arguments with the named command alone, because ArgumentParser spends a millisecond of reflection on each
+    /// level of the command tree. If that fails, the root command parses them again: it handles `--version`, and its error
+    /// messages name the full command.
+    private static func parse(_ all: [String], path: [String], own: [String]) throws -> any ParsableCommand {
+        let command = CommandTopics.command(at: path)
+        if command.configuration.subcommands.isEmpty, !all.contains("--"), let parsed = try? command.parseAsRoot(own) {
+            return parsed
+        }
+        return try Sctl.parseAsRoot(all)
+    }
+
+    private static func run(console: Console, parse: () throws -> any ParsableCommand) async -> SctlExit {
+        var endpoint: StellarEndpoint?
+        var globals: GlobalOptions?
+        do {
+            var command = try parse()
+            globals = (command as? any Verb)?.globals
+            endpoint = try globals?.endpoint()
+            try await Console.$current.withValue(
+                globals.map { $0.style.printing(to: console, quiet: $0.quiet) } ?? console
+            ) {
+                if var command = command as? any AsyncParsableCommand {
+                    try await command.run()
+                } else {
+                    try command.run()
+                }
+            }
+            return .ok
+        } catch let failure as Failure {
+            return report(failure, globals, console)
+        } catch {
+            if Sctl.exitCode(for: error) == .success {
+                console.print(HelpText.ownOptionsFirst(Sctl.fullMessage(for: error)))
+                return .ok
+            }
+            if let failure = parseFailure(error) { return report(failure, globals, console) }
+            return report(Failure(error, endpoint: endpoint), globals, console)
+        }
+    }
+
+    private static func report(_ failure: Failure, _ globals: GlobalOptions?, _ console: Console) -> SctlExit {
+        if globals?.style == .json || globals?.style == .yaml {
+            console.note(JSONNode(failure.json).text(indented: false))
+        } else {
+            for message in failure.messages { console.fatal(message) }
+        }
+        return failure.status
+    }
+
+    /// What ArgumentParser, or a command's `validate`, has against the arguments; nil for errors of the work itself.
+    private static func parseFailure(_ error: any Error) -> Failure? {
+        let code = Sctl.exitCode(for: error)
+        guard code == .validationFailure else { return nil }
+        let message = Sctl.message(for: error)
+        // The last line of the long form points to the help of the command that was meant.
+        let hint = Sctl.fullMessage(for: error).split(separator: "\n").last { $0.contains("See '") }
+        guard let hint else { return Failure(message) }
+        let command = hint.drop { $0 != "'" }.dropFirst().prefix { $0 != "'" }
+        return Failure("\(message) (see: \(command))")
+    }
+}

@@ -1,0 +1,143 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+import SwiftProtobuf
+
+struct ProxyGroup: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "proxy",
+        abstract: "The proxy for HTTP of the contacted node.",
+        subcommands: [
+            ProxyList.self, ProxyStatus.self, ProxyLogs.self, ProxyCerts.self, ProxyAddCert.self, ProxyDeleteCert.self,
+            ProxyConfig.self, ProxyReload.self,
+        ]
+    )
+}
+
+struct ProxyList: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "list",
+        abstract: "List the host names with the replicas behind them; the node connects to each.",
+        usage: "sctl [global options] proxy list"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let backends = try await withClient { try await $0.proxy.backends() }
+        switch globals.output {
+        case .table: console.writeOut(Self.table(backends))
+        case .json: console.print(backends.jsonText)
+        }
+    }
+
+    static func table(_ backends: [ProxyBackend]) -> String {
+        var table = Table("HOST", "UPSTREAMS")
+        for backend in backends {
+            let upstreams = backend.upstreams.map { upstream in
+                let latency = upstream.latency.duration
+                let state = upstream.isUp ? "up: \(GoDuration.format(latency))" : upstream.status
+                let requests = upstream.requests == 0 ? "" : ", \(upstream.requests) under way"
+                return "\(upstream.address) (\(state)\(requests))"
+            }
+            table.add(backend.host, upstreams.isEmpty ? "no replica runs" : upstreams.joined(separator: ", "))
+        }
+        return table.text
+    }
+}
+
+struct ProxyStatus: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "status",
+        abstract: "Show whether the proxy runs, and what it serves.",
+        usage: "sctl [global options] proxy status"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let status = try await withClient { try await $0.proxy.status() }
+        switch globals.output {
+        case .table: console.writeOut(Self.text(status))
+        case .json: console.print(status.jsonText())
+        }
+    }
+
+    static func text(_ status: ProxyStatusResponse) -> String {
+        let state =
+            switch status.proxyState {
+            case .running?:
+                "is running on ports \(status.httpPort) and \(status.httpsPort) (Caddy \(status.caddyVersion), process \(status.pid))"
+            case .unused?: "is not running: no app has an http endpoint"
+            case .failed?, nil: "is not running: \(status.reason.singleLine)"
+            }
+        var table = Table("HOST", "APP", "TLS", "REPLICAS")
+        for host in status.hosts { table.add(host.name, host.app, host.tls ? "yes" : "no", "\(host.replicas)") }
+        let problem =
+            status.proxyState == .running && !status.reason.isEmpty ? "Problem: \(status.reason.singleLine)\n" : ""
+        return "The proxy \(state).\n" + problem + (status.hosts.isEmpty ? "" : "\n\(table.text)")
+    }
+}
+
+struct ProxyCerts: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "certs",
+        abstract: "List the certificates of hosts with HTTPS: who issued them, when they expire, and what failed.",
+        usage: "sctl [global options] proxy certs"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let certificates = try await withClient { try await $0.proxy.certificates() }
+        switch globals.output {
+        case .table: console.writeOut(Self.table(certificates, now: Int64(time(nil))))
+        case .json: console.print(certificates.jsonText)
+        }
+    }
+
+    /// - Parameter now: seconds since 1970.
+    static func table(_ certificates: [ProxyCertificate], now: Int64) -> String {
+        var table = Table("HOST", "EXPIRES", "ISSUER", "PROBLEM")
+        for certificate in certificates {
+            let left = certificate.expiresAt.seconds - now
+            let expiry = left > 0 ? "in \(RelativeTime.format(.seconds(left)))" : "expired"
+            table.add(
+                certificate.host,
+                certificate.hasExpiresAt ? expiry : "none yet",
+                certificate.issuer,
+                certificate.problem
+            )
+        }
+        return table.text
+    }
+}
+
+struct ProxyConfig: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "config",
+        abstract: "Print the configuration that the node gives Caddy, as JSON.",
+        usage: "sctl [global options] proxy config"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let text = try await withClient { try await $0.proxy.configuration() }
+        let node = try JSONReader.read(Array(text.utf8), maximumSize: .max)
+        console.writeOut(node.text(indented: true) + "\n")
+    }
+}
+
+struct ProxyReload: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "reload",
+        abstract: "Reload the proxy's configuration and retry anything that failed. Deploys do not need this.",
+        usage: "sctl [global options] proxy reload"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws { try await withClient { try await $0.proxy.reload() } }
+}

@@ -1,0 +1,66 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+import SwiftProtobuf
+
+struct Ps: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "ps",
+        abstract: "List the replicas of all nodes.",
+        usage: "sctl [global options] ps [<name>]",
+        discussion: """
+            Each replica with its node, its state, since when its process runs, and how often it was restarted. A replica of a \
+            node that is dead is shown as that node reported it last.
+
+              sctl ps shop.web          one service
+              sctl ps -o name | wc -l   how many there are
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    @Argument(
+        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA; all without it.", valueName: "name"),
+        completion: NameCompletion.replicas
+    )
+    var name: String?
+
+    func validate() throws {
+        guard let name, Selection(name) == nil else { return }
+        throw ValidationError("\"\(name)\" is no APP, APP.SERVICE or APP.SERVICE.REPLICA")
+    }
+
+    func run() async throws {
+        let selection = name.flatMap { Selection($0) }
+        let replicas = try await withClient { try await $0.application.list() }.flatMap(\.services).filter { replica in
+            selection.map { ContainerID(replica.name).map($0.contains) ?? false } ?? true
+        }.sorted { ReplicaName($0.name) < ReplicaName($1.name) }
+        if let name, replicas.isEmpty { throw Failure("\(name) has no replicas", status: .notFound) }
+        switch globals.output {
+        case .table: console.writeOut(Self.table(replicas, now: Int64(time(nil)), isWide: globals.style == .wide))
+        case .json: console.print(replicas.jsonText)
+        }
+    }
+
+    /// - Parameter now: seconds since 1970.
+    static func table(_ replicas: [RuntimeService], now: Int64, isWide: Bool = false) -> String {
+        let header = ["NAME", "NODE", "STATUS", "UPTIME", "RESTARTS", "ADDRESS", "IMAGE"]
+        var table = Table(header + (isWide ? ["DIGEST", "PID", "REASON"] : []), minimumWidth: 8)
+        for replica in replicas {
+            let status = replica.status
+            let state = status.isNodeUnavailable ? "unknown" : status.state
+            let node = status.isNodeUnavailable ? "\(replica.node) (\(status.nodeStatus))" : replica.node
+            let health = status.health.isEmpty || status.replicaHealth == .healthy ? "" : " (\(status.health))"
+            let isUp = !status.isNodeUnavailable && status.replicaState == .running && status.hasStartedAt
+            table.add(
+                [
+                    replica.name, node, state + health,
+                    isUp ? status.startedAt.age(now: now) : "", "\(status.restarts)",
+                    status.address, replica.image,
+                ] + (isWide ? [String(replica.imageDigest.prefix(19)), "\(status.pid)", status.reason] : [])
+            )
+        }
+        return table.text
+    }
+}
