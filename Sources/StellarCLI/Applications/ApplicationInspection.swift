@@ -165,17 +165,6 @@ private struct ServiceBlock {
     }
 }
 
-extension RuntimeEndpoint {
-    /// `https://www.example.org/`; nil where the proxy does not serve it.
-    func url(at proxy: ProxyStatusResponse?) -> String? {
-        guard self.protocol == .http, !host.isEmpty else { return nil }
-        let server = (try? RadiantServer(serializedBytes: endpointConfig.value)) ?? RadiantServer()
-        let (scheme, usual, port) = server.tls ? ("https", 443, proxy?.httpsPort) : ("http", 80, proxy?.httpPort)
-        let suffix = port.flatMap { $0 == usual ? nil : ":\($0)" } ?? ""
-        return "\(scheme)://\(host)\(suffix)\(server.path)/"
-    }
-}
-
 /// The labels of the original's README first and in its order, then all others.
 private enum LabelOrder {
     private static let first = ["containerd.io/restart.status", "stellar.io/application", "stellar.io/network"]

@@ -31,33 +31,3 @@ struct RecordTypeOption: ParsableArguments {
         }
     }
 }
-
-extension NameserverRecordType {
-    /// In any case.
-    init?(text: String) {
-        switch text.uppercased() {
-        case "A": self = .a
-        case "CNAME": self = .cname
-        case "MX": self = .mx
-        case "TXT": self = .txt
-        case "SRV": self = .srv
-        case "AAAA": self = .aaaa
-        case "CAA": self = .caa
-        default: return nil
-        }
-    }
-
-    var text: String {
-        switch self {
-        case .a: "A"
-        case .cname: "CNAME"
-        case .mx: "MX"
-        case .txt: "TXT"
-        case .srv: "SRV"
-        case .aaaa: "AAAA"
-        case .caa: "CAA"
-        case .unknown: "UNKNOWN"
-        case .UNRECOGNIZED(let number): "\(number)"
-        }
-    }
-}

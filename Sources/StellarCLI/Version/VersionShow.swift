@@ -1,5 +1,5 @@
 import ArgumentParser
-import StellarAPI
+package import StellarAPI
 
 struct VersionShow: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -44,7 +44,7 @@ struct VersionShow: Verb {
 
 /// With sctl's own version; what no daemon said is left out.
 extension VersionVersionResponse: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "client_version": BuildInformation.version, "version": version, "revision": revision,
             "containerd_version": containerdVersion, "containerd_revision": containerdRevision,

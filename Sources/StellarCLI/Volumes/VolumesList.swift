@@ -85,15 +85,3 @@ extension VolumeVolume {
         return lines.map { $0.singleLine + "\n" }.joined()
     }
 }
-
-extension VolumeVolume.Use {
-    var word: String {
-        switch self {
-        case .unused: "unused"
-        case .inUse: "used"
-        case .copy: "copy"
-        case .stopped: "stopped"
-        case .UNRECOGNIZED(let number): "\(number)"
-        }
-    }
-}

@@ -49,13 +49,13 @@ struct InspectionTests {
     @Test("An app that was stopped, or has done its work, is not called incomplete")
     func atRest() {
         var app = ApplicationApp()
-        #expect(ApplicationsList.status(of: app) == "stopped")
+        #expect(app.statusSummary == "stopped")
         app.services = [Self.container("job.main.0") { ($0.status.state, $0.status.nodeStatus) = ("stopped", "alive") }]
-        #expect(ApplicationsList.status(of: app) == "completed")
+        #expect(app.statusSummary == "completed")
         app.services.append(
             Self.container("job.web.0") { ($0.status.state, $0.status.nodeStatus) = ("running", "alive") }
         )
-        #expect(ApplicationsList.status(of: app) == "running")
+        #expect(app.statusSummary == "running")
     }
 
     @Test(arguments: [(80, "http://shop.test/"), (8080, "http://shop.test:8080/")])

@@ -1,9 +1,7 @@
-import StellarAPI
-
 // What the messages of the Access service look like as JSON.
 
 extension AccessStatusResponse: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "cluster": cluster, "window_end": hasWindowEnd ? windowEnd : nil, "waiting": waiting, "tokens": tokens,
         ]
@@ -11,13 +9,13 @@ extension AccessStatusResponse: JSONMessage {
 }
 
 extension AccessWaitingHost: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["name": name, "code": code, "address": address, "since": hasSince ? since : nil, "node": node]
     }
 }
 
 extension AccessToken: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "id": id, "expiry": hasExpiry ? expiry : nil, "uses": uses, "created_by": createdBy,
             "login": hasLogin ? login : nil,
@@ -26,11 +24,11 @@ extension AccessToken: JSONMessage {
 }
 
 extension AccessCreateTokenResponse: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> { ["text": text, "token": hasToken ? token : nil] }
+    package var members: KeyValuePairs<String, any JSONValue> { ["text": text, "token": hasToken ? token : nil] }
 }
 
 extension AccessCredential: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "name": name, "role": role, "created": hasCreated ? created : nil, "expiry": hasExpiry ? expiry : nil,
             "created_by": createdBy, "fingerprint": fingerprint, "apps": apps,
@@ -39,7 +37,7 @@ extension AccessCredential: JSONMessage {
 }
 
 extension AccessGrantRequest: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["name": name, "role": role, "lifetime": hasLifetime ? lifetime : nil, "apps": apps]
     }
 }

@@ -1,12 +1,11 @@
-import StellarAPI
-import StellarCore
+package import StellarCore
 
 // What apps and their containers look like as JSON.
 
 extension ApplicationApp: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "name": name, "status": ApplicationsList.status(of: self), "services": services,
+            "name": name, "status": statusSummary, "services": services,
             "labels": LabelObject(labels), "created_at": hasCreatedAt ? createdAt : nil,
             "definition": definitionInFileForm, "rollout": hasRollout ? rollout : nil,
             "rollback_reason": rollbackReason,
@@ -14,7 +13,7 @@ extension ApplicationApp: JSONMessage {
     }
 
     /// What was asked for, as `apps create` reads it; the services above are the containers that came of it.
-    var definitionInFileForm: JSONNode? {
+    package var definitionInFileForm: JSONNode? {
         hasDefinition ? (try? App(request: definition)).map(AppFile.node(of:)) : nil
     }
 }
@@ -25,7 +24,7 @@ struct LabelObject: JSONValue {
 
     init(_ labels: [String]) { self.labels = labels }
 
-    var json: JSONNode.Value {
+    package var json: JSONNode.Value {
         [String: String](
             labels.map { label in
                 let parts = label.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
@@ -35,15 +34,15 @@ struct LabelObject: JSONValue {
         ).json
     }
 
-    var isAbsent: Bool { false }
+    package var isAbsent: Bool { false }
 }
 
 extension ApplicationRollout: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> { ["state": state, "reason": reason] }
+    package var members: KeyValuePairs<String, any JSONValue> { ["state": state, "reason": reason] }
 }
 
 extension ApplicationVersion: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "id": id, "created_at": createdAt, "node": node, "command": command, "changes": changes,
             "current": current, "failure": failure,
@@ -52,14 +51,14 @@ extension ApplicationVersion: JSONMessage {
 }
 
 extension ApplicationPlanStep: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["slot": slot, "node": node, "action": action, "note": note]
     }
 }
 
 /// A container. What else its service has is in the definition of the app.
 extension RuntimeService: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "name": name, "image": image, "image_digest": imageDigest, "runtime": runtime, "snapshotter": snapshotter,
             "node": node, "labels": LabelObject(labels), "endpoints": endpoints, "ports": ports,
@@ -69,18 +68,18 @@ extension RuntimeService: JSONMessage {
 }
 
 extension RuntimePublishedPort: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> { ["port": port, "mode": mode] }
+    package var members: KeyValuePairs<String, any JSONValue> { ["port": port, "mode": mode] }
 }
 
 extension RuntimeEndpoint: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["service": service, "protocol": `protocol`.text, "host": host, "port": port, "url": url(at: nil)]
     }
 }
 
 extension RuntimeProtocol {
     /// As text, which the app file takes: its numbers are not those of the enum.
-    var text: String {
+    package var text: String {
         switch self {
         case .tcp: "tcp"
         case .udp: "udp"
@@ -91,7 +90,7 @@ extension RuntimeProtocol {
 }
 
 extension RuntimeReplicaStatus: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "state": state, "address": address, "pid": pid.unlessZero, "started_at": hasStartedAt ? startedAt : nil,
             "restarts": restarts, "reason": reason, "health": health, "health_reason": healthReason,

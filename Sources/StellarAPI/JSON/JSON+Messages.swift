@@ -1,10 +1,9 @@
-import StellarAPI
-import StellarCore
+package import StellarCore
 
 // What containers, images, names and the proxy look like as JSON.
 
 extension RuntimeContainer: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "id": id, "image": image, "labels": labels, "snapshotter": snapshotter, "task": task, "runtime": runtime,
         ]
@@ -12,19 +11,19 @@ extension RuntimeContainer: JSONMessage {
 }
 
 extension RuntimeContainer.Task: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["pid": pid.unlessZero, "status": status, "exit_status": status == "stopped" ? exitStatus : nil]
     }
 }
 
 extension RuntimeImage: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["id": id, "digest": digest, "size": size, "created_at": hasCreatedAt ? createdAt : nil]
     }
 }
 
 extension HealthNodeHealth: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "os_name": osName, "os_version": osVersion, "started_at": hasStartedAt ? startedAt : nil, "cpus": cpus,
             "memory_total": memoryTotal, "memory_free": memoryFree, "memory_used": memoryUsed,
@@ -34,17 +33,17 @@ extension HealthNodeHealth: JSONMessage {
 }
 
 extension HealthWaitingHost: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> { ["name": name, "address": address] }
+    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "address": address] }
 }
 
 extension NameserverRecord: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["type": type.text, "name": name, "value": value, "options": (try? Record(self))?.options, "ttl": ttl]
     }
 }
 
 extension Record.SRVOptions: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "service": service, "protocol": `protocol`, "priority": UInt32(priority), "weight": UInt32(weight),
             "port": UInt32(port),
@@ -53,29 +52,29 @@ extension Record.SRVOptions: JSONMessage {
 }
 
 extension NameserverAskResponse: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["code": code, "answers": answers, "explanation": explanation]
     }
 }
 
 extension NameserverAnswer: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["name": name, "ttl": ttl, "type": type, "value": value]
     }
 }
 
 extension ProxyBackend: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> { ["host": host, "upstreams": upstreams] }
+    package var members: KeyValuePairs<String, any JSONValue> { ["host": host, "upstreams": upstreams] }
 }
 
 extension ProxyUpstream: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["address": address, "latency": hasLatency ? latency : nil, "status": status, "requests": requests]
     }
 }
 
 extension ProxyStatusResponse: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "state": state, "reason": reason, "pid": pid.unlessZero, "http_port": httpPort, "https_port": httpsPort,
             "hosts": hosts, "caddy_version": caddyVersion,
@@ -84,7 +83,7 @@ extension ProxyStatusResponse: JSONMessage {
 }
 
 extension ProxyLogEntry: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "time": time, "client": client, "method": method, "host": host, "path": path, "status": status,
             "bytes": bytes, "duration": duration, "error": error,
@@ -93,13 +92,43 @@ extension ProxyLogEntry: JSONMessage {
 }
 
 extension ProxyHost: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["name": name, "app": app, "tls": tls, "replicas": replicas]
     }
 }
 
 extension ProxyCertificate: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         ["host": host, "expires_at": hasExpiresAt ? expiresAt : nil, "issuer": issuer, "problem": problem]
+    }
+}
+
+extension NameserverRecordType {
+    /// Parses a record type such as `AAAA`, ignoring case.
+    package init?(text: String) {
+        switch text.uppercased() {
+        case "A": self = .a
+        case "CNAME": self = .cname
+        case "MX": self = .mx
+        case "TXT": self = .txt
+        case "SRV": self = .srv
+        case "AAAA": self = .aaaa
+        case "CAA": self = .caa
+        default: return nil
+        }
+    }
+
+    package var text: String {
+        switch self {
+        case .a: "A"
+        case .cname: "CNAME"
+        case .mx: "MX"
+        case .txt: "TXT"
+        case .srv: "SRV"
+        case .aaaa: "AAAA"
+        case .caa: "CAA"
+        case .unknown: "UNKNOWN"
+        case .UNRECOGNIZED(let number): "\(number)"
+        }
     }
 }

@@ -1,7 +1,5 @@
-import StellarAPI
-
 extension ReplicaUsage: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "replica": replica, "node": node, "time": "\(time)", "cpu": "\(cpu)", "memory": memory,
             "memory_limit": memoryLimit.unlessZero,

@@ -1,9 +1,7 @@
-import StellarAPI
-
 // What the messages of the Network service look like as JSON.
 
 extension NetworkOverviewResponse: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "node": node, "network": network, "overlay": overlay, "vxlan_id": vxlanID.unlessZero,
             "vxlan_port": vxlanPort.unlessZero,
@@ -13,7 +11,7 @@ extension NetworkOverviewResponse: JSONMessage {
 }
 
 extension NetworkClaim: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "node": node, "cidr": cidr, "gateway": gateway, "state": state, "holder": holder,
             "claimed": hasClaimed ? claimed : nil, "address": address, "overlay": overlay,
@@ -23,11 +21,13 @@ extension NetworkClaim: JSONMessage {
 }
 
 extension NetworkRouteState: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> { ["cidr": cidr, "gateway": gateway, "problem": problem] }
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["cidr": cidr, "gateway": gateway, "problem": problem]
+    }
 }
 
 extension NetworkServicePort: JSONMessage {
-    var members: KeyValuePairs<String, any JSONValue> {
+    package var members: KeyValuePairs<String, any JSONValue> {
         [
             "port": port, "service": service, "mode": mode, "nodes": nodes,
             "replicas": replicas, "problem": problem,

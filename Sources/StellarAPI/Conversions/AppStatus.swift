@@ -1,0 +1,45 @@
+import StellarCore
+import SwiftProtobuf
+
+extension ApplicationApp {
+    /// The app's status in one line, such as `running` or `2 of 3 running, 1 unhealthy`. Empty if the daemon reports no
+    /// replica status.
+    package var statusSummary: String {
+        // Every service was scaled to 0.
+        if services.isEmpty { return "stopped" }
+        let known = services.filter(\.hasStatus)
+        guard !known.isEmpty else { return "" }
+        let running = known.count { $0.status.replicaState == .running }
+        let unavailable = Dictionary(grouping: known.filter(\.status.isNodeUnavailable), by: \.node).sorted {
+            $0.key < $1.key
+        }
+        let waits = unavailable.map { node, slots in "\(slots.count) on \(node) (\(slots[0].status.nodeStatus))" }
+        // Jobs that have finished.
+        let completed = known.count { $0.status.replicaState == .stopped }
+        let others = services.count - completed
+        // The first deploy is still pulling images.
+        if known.allSatisfy({ $0.status.replicaState == .pulling }) { return "pulling" }
+        let state = others == 0 ? "completed" : running == others ? "running" : "\(running) of \(others) running"
+        // Replicas that are running but receive no traffic.
+        let unready = [Health.starting, .unhealthy].compactMap { health -> String? in
+            let count = known.count { $0.status.replicaState == .running && $0.status.replicaHealth == health }
+            return count == 0 ? nil : "\(count) \(health.rawValue)"
+        }
+        let old = known.count { $0.status.former }
+        let progress = hasRollout ? ["rollout \(rollout.state) (\(old) old)"] : []
+        return ([state] + unready + waits + progress).joined(separator: ", ")
+    }
+}
+
+extension RuntimeEndpoint {
+    /// The endpoint's URL, such as `https://www.example.org/`, or nil if the proxy does not serve it.
+    ///
+    /// - Parameter proxy: Supplies the proxy's ports. If nil, they are 80 and 443.
+    package func url(at proxy: ProxyStatusResponse?) -> String? {
+        guard self.protocol == .http, !host.isEmpty else { return nil }
+        let server = (try? RadiantServer(serializedBytes: endpointConfig.value)) ?? RadiantServer()
+        let (scheme, usual, port) = server.tls ? ("https", 443, proxy?.httpsPort) : ("http", 80, proxy?.httpPort)
+        let suffix = port.flatMap { $0 == usual ? nil : ":\($0)" } ?? ""
+        return "\(scheme)://\(host)\(suffix)\(server.path)/"
+    }
+}
