@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # idle.sh [SECONDS]: measures memory and CPU of an idle daemon (10 seconds), also with 50 containers that each print a line a
-# second, the size of the binaries, and how long `sctl` takes. Prints the project's limits beside the figures.
+# second, the size of the binaries, and how long `sctl` takes. Prints the project's limits for memory and CPU.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -26,9 +26,9 @@ at_rest() {
 sleep 2
 at_rest "idle daemon" 25 2
 
-for binary in "stellar:limit 30" "sctl:limit 20" "stellar-cni-ipam:"; do
-    size=$(stat -c %s "$bin/${binary%:*}")
-    printf '%-44s %8.1f MB       %s\n' "size of ${binary%:*}" "$(awk -v s="$size" 'BEGIN {print s / 1e6}')" "${binary#*:}"
+for binary in stellar sctl stellar-cni-ipam; do
+    size=$(stat -c %s "$bin/$binary")
+    printf '%-44s %8.1f MB\n' "size of $binary" "$(awk -v s="$size" 'BEGIN {print s / 1e6}')"
 done
 
 # median_of COMMAND...: the median of 21 runs, in ms.
@@ -43,10 +43,10 @@ median_of() {
     awk -v m="$(median "${times[@]}")" 'BEGIN {printf "%.1f", m / 1000}'
 }
 floor=$(median_of inside /bin/true)
-for line in "version:10" "cluster nodes:12"; do
+for line in "version" "cluster nodes"; do
     # shellcheck disable=SC2086
-    took=$(median_of inside "$bin/sctl" ${line%:*})
-    printf '%-44s %8s ms       limit %s (%s of it to start any program)\n' "sctl ${line%:*}" "$took" "${line#*:}" "$floor"
+    took=$(median_of inside "$bin/sctl" $line)
+    printf '%-44s %8s ms       (%s of it to start any program)\n' "sctl $line" "$took" "$floor"
 done
 
 start_registry

@@ -22,17 +22,8 @@ link=(
     -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
 )
-link+=(-Xlinker "-T$PWD/scripts/no-unwind-tables.ld")
-# The daemon runs for long: the functions that it uses are linked next to each other, so that few pages hold them.
-daemon=(-Xlinker "--symbol-ordering-file=$PWD/scripts/symbol-order/functions.txt" -Xlinker --no-warn-symbol-ordering)
-# A command runs for milliseconds. It has a fixed address in memory, so that it needs no relocation. The daemon listens on
-# the network and keeps its random address (PIE).
-command=(-Xlinker --no-pie)
-# The build does not know that the program depends on the list.
-[ scripts/symbol-order/functions.txt -nt .build-release/release/stellar ] && rm -f .build-release/release/stellar
 for product in stellar sctl stellar-log stellar-cni-ipam; do
-    if [ "$product" = stellar ]; then own=("${daemon[@]}"); else own=("${command[@]}"); fi
-    swift build -c release --static-swift-stdlib "${link[@]}" "${own[@]}" --scratch-path .build-release --product "$product"
+    swift build -c release --static-swift-stdlib "${link[@]}" --scratch-path .build-release --product "$product"
 done
 mkdir -p bin
 for product in stellar sctl stellar-log stellar-cni-ipam; do

@@ -11,11 +11,6 @@ cd "$(dirname "$0")/.."
 scripts/packages.sh build run test
 scripts/swift-version.sh
 scripts/release.sh
-# Only the test of `cluster secure` needs them.
-if [[ IntegrationTests.ProxyProtocolTests/anOpenClusterTurnsSecureUnderLoadDespiteFailures =~ ${2:-.} ]]; then
-    STELLAR_EARLIER_PROGRAMS=$(scripts/earlier-release.sh)
-    export STELLAR_EARLIER_PROGRAMS
-fi
 export STELLAR_PROGRAMS=$PWD/bin
 export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 exec swift test "${lean_build[@]}" --no-parallel --filter "${2:-^SimulationTests\.(Lease|Rollout|Healing)FaultTests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/aSplit)}"

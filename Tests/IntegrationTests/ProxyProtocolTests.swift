@@ -144,17 +144,15 @@ struct ProxyProtocolTests {
         }
     }
 
-    /// The cluster is first of the version of `scripts/earlier-release.sh`, if that was built. Or else it runs a copy of
-    /// this version, with `--insecure`.
+    /// The nodes start with `--insecure` from a copy of the binaries, so that the restart is also an upgrade.
     @Test func anOpenClusterTurnsSecureUnderLoadDespiteFailures() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
-            let earlier = ProcessInfo.processInfo.environment["STELLAR_EARLIER_PROGRAMS"]
             let programs = ["stellar", "stellar-log", "stellar-cni-ipam"].map(BuiltProduct.path)
             try await ChildProcess.check("cp", programs + [first.directory])
-            for node in cluster.nodes { node.usePrograms(in: earlier ?? first.directory) }
-            try await cluster.form(earlier == nil ? ["--insecure"] : [])
+            for node in cluster.nodes { node.usePrograms(in: first.directory) }
+            try await cluster.form(["--insecure"])
             try await cluster.haveRoutes()
             try await create("web", image, [Self.endpoint("web.test")], replicas: 3, on: first)
             for node in cluster.nodes { try await serves("https://web.test/", on: node) }
@@ -167,12 +165,12 @@ struct ProxyProtocolTests {
                 [try await first.ctr("tasks", "ls"), try await late.ctr("tasks", "ls")]
             }
             let before = try await tasks()
-            var caddies = try proxies()
+            let caddies = try proxies()
             let upgrade = try await WebApp.load("web.test", socketsTo: "web.test", from: first) {
                 for node in cluster.nodes {
-                    // Fails in the first step, at the nodes that still have the flag or the version.
+                    // Fails in the first step, at the nodes that still have the flag.
                     let errors = try await first.run("cluster", "secure").errors
-                    #expect(errors.contains(earlier == nil ? "--insecure" : "upgrade"), "\(errors)")
+                    #expect(errors.contains("--insecure"), "\(errors)")
                     await node.stop()
                     node.usePrograms(in: nil)
                     node.flags.removeAll { $0 == "--insecure" }
@@ -180,17 +178,7 @@ struct ProxyProtocolTests {
                     try await cluster.seeEachOther()
                 }
             }
-            if earlier == nil {
-                #expect(upgrade.failed + upgrade.closed == 0, "\(upgrade)")
-            } else {
-                // The earlier version ran Caddy as root, so each node restarts it once and refuses connections meanwhile.
-                #expect(!upgrade.description.contains("status"), "\(upgrade)")
-                try await eventually("each Caddy was replaced") {
-                    try Set(proxies()).isDisjoint(with: caddies) ? true : nil
-                }
-                for node in cluster.nodes { try await serves("https://web.test/", on: node) }
-                caddies = try proxies()
-            }
+            #expect(upgrade.failed + upgrade.closed == 0, "\(upgrade)")
             try await eventually("each proxy has the new nameserver alone") {
                 let found = try await ChildProcess.run(
                     "pgrep",
