@@ -70,6 +70,7 @@ let package = Package(
         .library(name: "StellarRPC", targets: ["StellarRPC"]),
         // For the fuzz package: there is nothing in them that others see.
         .library(name: "StellarDaemon", targets: ["StellarDaemon"]),
+        .library(name: "StellarState", targets: ["StellarState"]),
         .library(name: "StellarGossip", targets: ["StellarGossip"]),
         .library(name: "StellarNet", targets: ["StellarNet"]),
         .library(name: "StellarRuntime", targets: ["StellarRuntime"]),
@@ -106,9 +107,21 @@ let package = Package(
             [
                 "StellarAPI", "StellarCore", "StellarGossip", "StellarLogs", "StellarNet", "StellarRPC",
                 "StellarRPCProtobuf", "StellarRuntime", "StellarSimulation", "StellarStorage", "StellarStore",
-                "StellarSystem", lifecycle,
-                logging, protobuf, signals,
+                "StellarAgent", "StellarState", "StellarSystem", lifecycle, logging, protobuf, signals,
             ] + nio
+        ),
+        // Runs this node's replicas.
+        library(
+            "StellarAgent",
+            ["StellarCore", "StellarState", "StellarStorage", "StellarStore", "StellarSystem", logging]
+        ),
+        // The cluster's models and replicated records.
+        library(
+            "StellarState",
+            [
+                "StellarAPI", "StellarCore", "StellarGossip", "StellarLogs", "StellarNet", "StellarStorage",
+                "StellarStore", "StellarSystem", logging, protobuf,
+            ]
         ),
         library(
             "StellarRuntime",
@@ -191,7 +204,7 @@ let package = Package(
             "SimulationTests",
             [
                 "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip", "StellarRPC", "StellarSimulation",
-                "StellarStorage",
+                "StellarAgent", "StellarState", "StellarStorage",
                 "StellarStore", "StellarSystem", "StellarTestKit", "gossip-sim", logging,
             ]
         ),
@@ -201,7 +214,7 @@ let package = Package(
             [
                 "StellarDaemon", "StellarTestKit", "StellarStorage", "StellarStore", "StellarAPI", "StellarCore",
                 "StellarGossip", "StellarLogs", "StellarNet", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime",
-                "StellarSystem",
+                "StellarAgent", "StellarState", "StellarSystem",
                 logging,
                 protobuf,
             ]

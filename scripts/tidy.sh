@@ -24,7 +24,7 @@ grep -nE 'try!|fatalError\(|preconditionFailure\(|nonisolated\(unsafe\)|@uncheck
 grep -nE 'TODO|FIXME|\bXXX\b|HACK' "${swift[@]}" | breach 'finish it, or describe it in an issue'
 grep -nE '(contents\(atPath|Data\(contentsOf|contentsOfFile).*"/(proc|sys)/' "${swift[@]}" |
     breach 'FoundationEssentials reads 4 KiB of what the kernel makes up; ProcFile of StellarSystem reads all of it'
-grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Daemon,Runtime,Net} |
+grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Agent,Daemon,Net,Runtime,State} |
     breach 'a combining mark hides a slash from these; use pathParts or hasSlash of StellarCore'
 mapfile -t tests < <(git ls-files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |

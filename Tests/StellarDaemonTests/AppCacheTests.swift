@@ -5,6 +5,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 @Suite struct AppCacheTests {
     private func desired(_ services: String...) -> DesiredApp {

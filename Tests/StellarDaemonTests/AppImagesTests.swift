@@ -4,7 +4,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The digests of an app's images: found out once by the node that takes a command, and the same on all nodes.
 @Suite struct AppImagesTests {

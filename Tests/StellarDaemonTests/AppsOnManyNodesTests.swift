@@ -6,7 +6,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 @Suite(.timeLimit(.minutes(10)))
 struct AppsOnManyNodesTests {

@@ -6,7 +6,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Conflicts and faults of commands: concurrent commands about one app, nodes that die in the middle, repeated and late
 /// calls.

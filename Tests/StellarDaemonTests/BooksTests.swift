@@ -6,6 +6,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 @Suite(.timeLimit(.minutes(10)))
 struct BooksTests {

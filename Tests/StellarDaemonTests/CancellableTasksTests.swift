@@ -1,6 +1,7 @@
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Work that somebody else may end.
 @Suite(.timeLimit(.minutes(5))) struct CancellableTasksTests {

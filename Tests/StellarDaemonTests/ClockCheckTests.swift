@@ -3,6 +3,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// What each node reports of its own wall clock.
 struct ClockCheckTests {

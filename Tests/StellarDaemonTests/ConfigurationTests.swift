@@ -2,6 +2,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 @Suite struct ConfigurationTests {
     private func defaults() -> DaemonConfiguration { DaemonConfiguration(hostName: "host", address: "10.0.1.33") }

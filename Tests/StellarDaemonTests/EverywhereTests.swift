@@ -5,6 +5,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// What all nodes do together.
 @Suite(.timeLimit(.minutes(5)))

@@ -11,6 +11,7 @@ import StellarTestKit
 import SwiftProtobuf
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// One node's real Cluster, Health and Node services on a port of loopback; the test sets gossip's members.
 struct FakeClusterNode: Sendable {

@@ -4,7 +4,9 @@ import StellarStorage
 import StellarStore
 import StellarTestKit
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The daemon's handling of apps, on a fake host and a real database, without API and gossip.
 struct FakeDaemon: Sendable {

@@ -3,6 +3,7 @@ import StellarRPC
 import Synchronization
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Gossip whose members a test chooses; it records its calls.
 final class FakeGossip: GossipPort {

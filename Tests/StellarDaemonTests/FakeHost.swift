@@ -2,7 +2,9 @@ import StellarCore
 import StellarRPC
 import Synchronization
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// containerd, the network and the disk of a host, in memory. Every call is a step. Any step can fail, before or after
 /// its work, alone or with every later step (as a crash looks from outside).

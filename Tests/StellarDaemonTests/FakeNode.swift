@@ -3,7 +3,9 @@ import StellarStorage
 import StellarStore
 import StellarTestKit
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// A reconciler on a fake host and a real database. Each run on the same two is a start of the daemon.
 struct FakeNode: Sendable {

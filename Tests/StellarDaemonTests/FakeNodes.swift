@@ -6,7 +6,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Several nodes in one process: real stores on real databases, real reconcilers and coordinators on fake hosts. They
 /// communicate only by calls, and by ``exchange(_:_:)`` at a test's request; any node can be down.

@@ -6,6 +6,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 @Suite struct GossipKeyTests {
     private static let bytes = [UInt8](0..<32)

@@ -2,6 +2,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The rules of healing, without nodes: the next step for an app, or none.
 struct HealingStepTests {

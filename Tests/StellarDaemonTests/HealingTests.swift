@@ -5,7 +5,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Replicas that leave lost nodes and those that are to be emptied, on several nodes with real stores, coordinators and reconcilers.
 @Suite(.timeLimit(.minutes(10)))

@@ -5,6 +5,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Certificates as Caddy's files have them, and its log.
 struct HostCertificateTests {

@@ -6,6 +6,7 @@ import StellarRuntime
 import StellarTestKit
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
 
 /// Checks over the network, of real servers.

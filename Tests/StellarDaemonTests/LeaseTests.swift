@@ -3,7 +3,9 @@ import StellarSystem
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The rules by which a replica runs on one node at most.
 @Suite struct LeaseTests {

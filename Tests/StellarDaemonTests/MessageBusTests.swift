@@ -4,6 +4,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Messages between programs.
 @Suite struct MessageBusTests {

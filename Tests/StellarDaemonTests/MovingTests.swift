@@ -3,7 +3,9 @@ import StellarStore
 import StellarTestKit
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// A person moves a replica with its volumes, on several nodes with real stores, coordinators and reconcilers.
 @Suite(.timeLimit(.minutes(10)))

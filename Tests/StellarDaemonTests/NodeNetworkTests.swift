@@ -10,6 +10,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// How a node claims its subnet, yields it, and makes routes to other nodes: on real stores, with a clock that only the test
 /// moves. The repair period is a day, so each reconcile follows from a change.

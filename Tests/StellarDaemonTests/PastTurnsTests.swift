@@ -1,7 +1,9 @@
 import StellarStore
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Which turns of rollouts a node removes.
 struct PastTurnsTests {

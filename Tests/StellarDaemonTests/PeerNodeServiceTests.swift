@@ -8,6 +8,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// `io.stellar.peer.v1.Node`, as another daemon calls it: each method does the share of the called node alone.
 @Suite(.timeLimit(.minutes(5)))

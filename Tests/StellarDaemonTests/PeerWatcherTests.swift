@@ -6,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// A connection that breaks makes gossip look at a node.
 @Suite(.timeLimit(.minutes(10)))

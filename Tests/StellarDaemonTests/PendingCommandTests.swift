@@ -5,7 +5,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Commands that have not written their record yet, because they pull images: all nodes know them and can end them.
 @Suite struct PendingCommandTests {

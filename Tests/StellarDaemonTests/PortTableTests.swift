@@ -3,6 +3,7 @@ import Testing
 
 @testable import StellarDaemon
 @testable import StellarNet
+@testable import StellarState
 
 struct PortTableTests {
     private func app(

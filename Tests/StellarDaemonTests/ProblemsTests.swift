@@ -2,6 +2,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 @Suite struct ProblemsTests {
     @Test func everyRegisteredPartReportsEachTimeAndByArea() async {

@@ -4,6 +4,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 @Suite struct ProxyRoutesTests {
     private func app(_ name: String, _ hosts: [String], since: Int64, port: UInt16 = 80) -> DesiredApp {

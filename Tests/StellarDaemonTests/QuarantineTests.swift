@@ -6,6 +6,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Quarantined writes, and the commands that accept or drop them.
 @Suite(.timeLimit(.minutes(5)))

@@ -3,7 +3,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The addresses of containers, whatever was left of an earlier form or on an older disk.
 @Suite(.timeLimit(.minutes(10)))

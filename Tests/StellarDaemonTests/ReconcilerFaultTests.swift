@@ -4,7 +4,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Each step of create and delete fails once, and the daemon dies at each step once.
 @Suite(.timeLimit(.minutes(20)))
@@ -152,7 +154,7 @@ struct ReconcilerFaultTests {
             try await node.run(awaitsOthers: { hasReceived.withLock { !$0 } }) { daemon in
                 async let scaled = failure { try await daemon.apps.scale("demo.web", to: 2) { _ in } }
                 try await Task.sleep(for: .milliseconds(50))
-                let assignment = try Placement.assign(app, to: [await daemon.reconciler.node])
+                let assignment = try Placement.assign(app, to: [daemon.reconciler.node])
                 let record = DesiredApp(app: app, assignment: assignment, createdAt: 1)
                 try await daemon.reconciler.store.write([StoreChange(StoreBucket.apps, "demo", record.encoded)])
                 hasReceived.withLock { $0 = true }

@@ -6,8 +6,10 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarNet
+@testable import StellarState
 
 @Suite(.timeLimit(.minutes(10)))
 struct ReconcilerTests {

@@ -5,6 +5,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// How the logs of several replicas become one.
 @Suite struct ReplicaLogTests {

@@ -2,6 +2,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The turns of a rollout, without any node.
 @Suite struct RolloutBatchTests {

@@ -4,7 +4,9 @@ import StellarTestKit
 import Synchronization
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Rollouts on several nodes: real stores, coordinators and reconcilers on fake hosts.
 @Suite(.timeLimit(.minutes(10)))

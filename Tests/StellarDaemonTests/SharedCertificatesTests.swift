@@ -8,6 +8,7 @@ import Synchronization
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The storage of Caddy, which all nodes share.
 @Suite struct SharedCertificatesTests {

@@ -1,7 +1,9 @@
 import StellarCore
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// What a slot does about the health of its process.
 @Suite struct SlotHealthTests {

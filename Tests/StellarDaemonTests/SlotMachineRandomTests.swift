@@ -3,7 +3,9 @@ import StellarRPC
 import StellarTestKit
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Machines on a host that fails, is slow and ends processes by a seed, with random records and requests.
 @Suite struct SlotMachineRandomTests {

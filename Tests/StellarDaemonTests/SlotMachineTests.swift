@@ -2,6 +2,7 @@ import StellarCore
 import StellarRPC
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
 
 /// Every state of a slot's machine with every event: the next state and the effects.

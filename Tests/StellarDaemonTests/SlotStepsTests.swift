@@ -2,7 +2,9 @@ import StellarCore
 import StellarLogs
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 @Suite struct SlotStepsTests {
     private func sample(_ state: Character, _ ticks: UInt64, sleep: Duration? = nil) -> ProcessSample {

@@ -1,7 +1,9 @@
 import StellarCore
 import StellarRPC
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The states of a machine with the events that reach them, all events, and the text form of states and effects.
 enum SlotTable {

@@ -3,6 +3,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Apps that people stop and start again.
 @Suite(.timeLimit(.minutes(5))) struct StopTests {

@@ -3,6 +3,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Clients know all states that the daemon sends as strings.
 struct WireStatesTests {

@@ -4,6 +4,7 @@ import Logging
 @testable import StellarDaemon
 @testable import StellarGossip
 @testable import StellarRPC
+@testable import StellarState
 
 /// The authority of all inputs: a new one takes longer than an input.
 private let authority = try? CertificateAuthority.make(name: "fuzz")

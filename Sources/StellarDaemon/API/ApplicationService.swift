@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import SwiftProtobuf
 
 /// `stellar.services.application.v1.Application`.

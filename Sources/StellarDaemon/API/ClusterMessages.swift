@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarRPC
+import StellarState
 import StellarStore
 import SwiftProtobuf
 

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarRPC
 import StellarRuntime
+import StellarState
 import SwiftProtobuf
 
 /// `stellar.services.cluster.v1.Cluster`: what all nodes are and have. A node that does not respond is shown as such; no call

@@ -3,6 +3,7 @@ import StellarAPI
 import StellarNet
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import StellarStorage
 import StellarStore
 import SwiftProtobuf

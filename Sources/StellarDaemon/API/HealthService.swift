@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarState
 import SwiftProtobuf
 
 /// `stellar.services.health.v1.Health`: this node.

@@ -1,6 +1,7 @@
 import Logging
 import StellarCore
 import StellarRPC
+import StellarState
 
 /// Allows every caller to call every method, except this node's own containers: a program in one of them would get all of the
 /// cluster.

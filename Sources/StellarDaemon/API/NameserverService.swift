@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarNet
 import StellarRPC
+import StellarState
 import SwiftProtobuf
 
 /// `stellar.services.nameserver.v1.Nameserver`: the records that the nameserver answers with.

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarNet
 import StellarRPC
+import StellarState
 import SwiftProtobuf
 
 /// `stellar.services.network.v1.Network`: subnets, addresses and routes; `stellar-cni-ipam` is its main client.

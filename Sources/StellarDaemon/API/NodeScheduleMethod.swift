@@ -1,6 +1,8 @@
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarRPC
+import StellarState
 import SwiftProtobuf
 
 /// `Schedule` of `stellar.services.cluster.v1.Cluster`: whether a node gets replicas.

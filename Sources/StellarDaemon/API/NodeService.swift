@@ -3,6 +3,7 @@ import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
+import StellarState
 
 /// `stellar.services.runtime.v1.Node`: this node's containers and images.
 struct NodeService: Sendable {

@@ -1,7 +1,9 @@
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import StellarStore
 import SwiftProtobuf
 

@@ -1,9 +1,11 @@
 import FoundationEssentials
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarGossip
 import StellarRPC
 import StellarRuntime
+import StellarState
 import StellarSystem
 import SwiftProtobuf
 

@@ -3,6 +3,7 @@ import StellarCore
 import StellarNet
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import SwiftProtobuf
 
 /// `stellar.services.proxy.v1.Proxy`: this node's proxy.

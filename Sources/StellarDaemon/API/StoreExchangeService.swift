@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import StellarStore
 
 /// `io.stellar.peer.v1.Store`: how other nodes compare their store with this one's.

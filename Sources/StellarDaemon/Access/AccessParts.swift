@@ -1,3 +1,4 @@
+import StellarState
 import StellarSystem
 
 /// What a node of a secured cluster has to do with access.

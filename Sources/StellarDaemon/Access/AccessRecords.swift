@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarAPI
 import StellarRPC
+import StellarState
 import StellarStore
 import SwiftProtobuf
 

@@ -5,6 +5,7 @@ import StellarCore
 import StellarGossip
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import StellarSystem
 import SwiftProtobuf
 import Synchronization

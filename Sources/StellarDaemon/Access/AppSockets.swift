@@ -1,6 +1,7 @@
 import Glibc
 import StellarCore
 import StellarRPC
+import StellarState
 import StellarSystem
 
 /// Serves the API on each ``AppSocket`` of this node, for as long as its app asks for it.

@@ -2,6 +2,7 @@ import Logging
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarState
 
 /// One line in the log for each call of the API: who, from where, what, how long, and what came of it. Calls that change something
 /// are there at level info, all others at debug.

@@ -1,3 +1,4 @@
+import StellarState
 import StellarStore
 import Synchronization
 

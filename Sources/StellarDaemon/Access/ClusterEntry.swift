@@ -5,6 +5,7 @@ import StellarAPI
 import StellarGossip
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import StellarSystem
 import SwiftProtobuf
 

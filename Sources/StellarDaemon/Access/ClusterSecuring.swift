@@ -4,6 +4,7 @@ import StellarAPI
 import StellarCore
 import StellarGossip
 import StellarRPC
+import StellarState
 import SwiftProtobuf
 
 /// Turns an open cluster into a secured one.

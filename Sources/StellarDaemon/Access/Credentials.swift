@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarAPI
 import StellarRPC
+import StellarState
 import SwiftProtobuf
 
 /// Makes and revokes the certificates of people and programs.

@@ -4,6 +4,7 @@ import StellarAPI
 import StellarCore
 import StellarGossip
 import StellarRPC
+import StellarState
 import StellarSystem
 
 /// Keeps the gossip keys of a secured cluster: a new one each week, and those that this node missed while it was disconnected.

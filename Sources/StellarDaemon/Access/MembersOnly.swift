@@ -2,6 +2,7 @@ import Logging
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarState
 import StellarSystem
 
 /// The authorizer of a secured cluster: who has a certificate of it may call what ``MethodAccess`` allows its role, and root on

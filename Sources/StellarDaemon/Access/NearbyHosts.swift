@@ -1,6 +1,7 @@
 import StellarCore
 import StellarNet
 import StellarRPC
+import StellarState
 
 /// Which callers the admission window is for: hosts of the networks that this host is connected to.
 enum NearbyHosts {

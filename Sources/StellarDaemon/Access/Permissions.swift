@@ -2,6 +2,7 @@ import FoundationEssentials
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarState
 import StellarSystem
 import SwiftProtobuf
 

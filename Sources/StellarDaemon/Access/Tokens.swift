@@ -1,5 +1,6 @@
 import FoundationEssentials
 import StellarAPI
+import StellarState
 import SwiftProtobuf
 
 /// Makes the tokens that admit hosts.

@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 
 /// Role checks for commands. They run under the app's lock, after the newest record was fetched from the other nodes.
 extension AppCoordinator {

@@ -1,5 +1,7 @@
 import Logging
+import StellarAgent
 import StellarCore
+import StellarState
 import StellarSystem
 
 /// Which image each name of an app stands for. The command finds out once, and the record says it to all nodes: a tag that is

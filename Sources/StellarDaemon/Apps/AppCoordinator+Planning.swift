@@ -1,5 +1,7 @@
 import StellarAPI
+import StellarAgent
 import StellarCore
+import StellarState
 
 /// Lists the steps of a command without doing them.
 extension AppCoordinator {

@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 
 /// Stops apps and starts them again: their services have 0 replicas meanwhile, and the record keeps how many there were.
 extension AppCoordinator {

@@ -1,3 +1,5 @@
+import StellarState
+
 /// Why a command about an app failed.
 struct AppError: DomainError {
     var code: ErrorCode

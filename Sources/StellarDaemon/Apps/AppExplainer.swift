@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 import StellarStore
 
 /// Explains the state of an app from what one node knows: which node took the newest command and when its record arrived

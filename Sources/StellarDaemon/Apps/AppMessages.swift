@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarAPI
 import StellarCore
+import StellarState
 import StellarStore
 
 // Between what the apps' parts say and what goes over the wire.

@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 import StellarStore
 
 /// One node, as a command uses it: this one (``LocalNode``) or another (``RemoteNode``). Tests fail any call.

@@ -1,5 +1,7 @@
 import StellarAPI
+import StellarAgent
 import StellarCore
+import StellarState
 import StellarStore
 import StellarSystem
 import SwiftProtobuf

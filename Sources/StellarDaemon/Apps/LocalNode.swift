@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 import StellarStore
 
 /// This node's share of commands, whichever node took them.

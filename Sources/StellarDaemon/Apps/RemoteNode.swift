@@ -1,6 +1,8 @@
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarRPC
+import StellarState
 import StellarStore
 import SwiftProtobuf
 import Synchronization

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarState
 import StellarStore
 import SwiftProtobuf
 

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import SwiftProtobuf
 
 extension ClusterOperations {

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarState
 import StellarStore
 import SwiftProtobuf
 

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarGossip
 import StellarRPC
+import StellarState
 import StellarStore
 import SwiftProtobuf
 

@@ -1,4 +1,5 @@
 import StellarGossip
+import StellarState
 import StellarStore
 import StellarSystem
 

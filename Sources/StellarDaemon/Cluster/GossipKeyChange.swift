@@ -1,6 +1,7 @@
 import FoundationEssentials
 import StellarAPI
 import StellarGossip
+import StellarState
 import SwiftProtobuf
 
 /// A change of one gossip key, as a request names it.

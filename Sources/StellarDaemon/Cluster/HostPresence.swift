@@ -1,6 +1,7 @@
 import Glibc
 import NIOCore
 import NIOPosix
+import StellarState
 
 /// The result of a TCP connection attempt, which shows whether a machine or a replica is still up without its daemon.
 enum HostPresence: Sendable {

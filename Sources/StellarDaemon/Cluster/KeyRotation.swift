@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarState
 
 /// The keyrings of all nodes beside each other: what is shown of them, and whether a change may be made.
 enum KeyRotation {

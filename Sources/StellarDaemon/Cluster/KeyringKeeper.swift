@@ -1,5 +1,6 @@
 import NIOPosix
 import StellarGossip
+import StellarState
 import StellarSystem
 
 /// This node's gossip keys: in its file and in use, in this order, so that no crash loses a key that others encrypt with.

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarState
 import SwiftProtobuf
 import Synchronization
 

@@ -2,6 +2,7 @@ import Logging
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarState
 
 /// Connections to the APIs of other nodes: the first call opens one, later calls share it, and it is closed after some time
 /// without a call.

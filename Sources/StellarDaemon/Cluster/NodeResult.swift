@@ -1,4 +1,5 @@
 import StellarRPC
+import StellarState
 
 /// One node's share of something that all nodes do.
 struct NodeResult<Value: Sendable>: Sendable {

@@ -1,6 +1,7 @@
 import NIOCore
 import StellarAPI
 import StellarRPC
+import StellarState
 
 /// Notices at once when the daemon of another node is gone: a connection to it breaks.
 ///

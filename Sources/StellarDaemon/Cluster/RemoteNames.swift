@@ -1,6 +1,7 @@
 import StellarCore
 import StellarNet
 import StellarRPC
+import StellarState
 import StellarStore
 
 /// Keeps the ``ServiceDirectory`` up to date with the replicas of other nodes.
@@ -10,9 +11,6 @@ import StellarStore
 /// - If it responds, its replicas stay for a grace period. After that their status is too old to trust, and a replica stays
 ///   only while its service has no replica on a working node and it still accepts connections.
 struct RemoteNames: Sendable {
-    /// A daemon that is replaced by a later version is away for seconds, and its containers go on. One that left and
-    /// does not come back has likely been shut down with its machine.
-    static let leaveGrace = Duration.seconds(60)
     /// The same for a daemon that crashed, as long as its machine responds: what starts it again does so within seconds.
     static let crashGrace = Duration.seconds(10)
     /// How often to ask gossip which nodes are dead. It costs less than one of the several packets that gossip sends each second.
@@ -126,7 +124,7 @@ struct RemoteNames: Sendable {
                 switch member.state {
                 case .alive, .suspect: return false
                 case .dead: return member.lastSeen > crashGrace
-                case .left: return member.lastSeen > leaveGrace
+                case .left: return member.lastSeen > NodeView.leaveGrace
                 }
             }.map(\.name)
         )

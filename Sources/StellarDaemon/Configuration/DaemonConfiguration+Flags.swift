@@ -1,6 +1,7 @@
 import NIOCore
 import StellarCore
 import StellarGossip
+import StellarState
 
 extension DaemonConfiguration {
     /// Sets what the flags say. Addresses are composed as the original did: gossip listens on the bind address, the API

@@ -1,3 +1,5 @@
+import StellarState
+
 /// The daemon's settings, with the defaults of the original.
 ///
 /// The names of the file (`NodeID`, `GRPCAddress`, …) are in ``ConfigurationMember``.

@@ -1,3 +1,4 @@
+import StellarState
 import StellarStore
 
 extension StoreTrust {

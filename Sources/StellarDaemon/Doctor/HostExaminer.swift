@@ -5,6 +5,7 @@ import StellarCore
 import StellarNet
 import StellarRPC
 import StellarRuntime
+import StellarState
 import StellarSystem
 
 /// Looks at the host, and tries what the daemon needs of its kernel. What it tries is in namespaces of its own, which end with the

@@ -1,60 +1,19 @@
-import StellarCore
-import StellarNet
 import StellarRPC
 import StellarRuntime
-import StellarStorage
-import StellarStore
+package import StellarState
 
-extension Cause {
-    /// The cause that an error of any part is.
-    init(of error: any Error) {
-        switch error {
-        case let error as any DaemonError: self.init(error.code, error.message)
-        // Of containerd, a registry or another node.
-        case let error as RPCError: self.init(ErrorCode(rawValue: error.code.rawValue) ?? .unknown, error.message)
-        case let error as NetworkError: self.init(Self.code(error.code), error.message)
-        case let error as AppFileErrors: self.init(.invalidArgument, error.description)
-        case let error as PlacementErrors: self.init(.failedPrecondition, error.description)
-        case let error as ConfigurationError: self.init(.invalidArgument, error.description)
-        case let error as SpecError: self.init(.failedPrecondition, error.description)
-        case let error as VolumeArchive.Failure: self.init(.failedPrecondition, error.description)
-        case let error as StorageError:
-            self.init(error.code == .full ? .resourceExhausted : .internalError, "storage: \(error.message)")
-        case let error as StoreError: self.init(Self.code(error), error.description)
-        case let error as StorePeerError: self.init(Self.code(error.code), error.message)
-        case let error as StoreBackupError: self.init(.invalidArgument, "data: \(error)")
-        case is CancellationError: self.init(.cancelled, "cancelled")
-        default: self.init(.unknown, "\(error)")
-        }
-    }
+extension RPCError: CauseConvertible {
+    package var asCause: Cause { Cause(ErrorCode(rawValue: code.rawValue) ?? .unknown, message) }
+}
 
-    private static func code(_ error: StoreError) -> ErrorCode {
-        switch error {
-        case .full: .resourceExhausted
-        case .stopping: .unavailable
-        case .bucket, .key, .value, .clock: .invalidArgument
-        }
-    }
+extension ConfigurationError: CauseConvertible {
+    package var asCause: Cause { Cause(.invalidArgument, description) }
+}
 
-    private static func code(_ code: StorePeerError.Code) -> ErrorCode {
-        switch code {
-        case .notFound: .notFound
-        case .unavailable: .unavailable
-        case .timedOut: .deadlineExceeded
-        }
-    }
+extension SpecError: CauseConvertible {
+    package var asCause: Cause { Cause(.failedPrecondition, description) }
+}
 
-    private static func code(_ code: NetworkError.Code) -> ErrorCode {
-        switch code {
-        case .invalidArgument: .invalidArgument
-        case .notFound: .notFound
-        case .alreadyExists: .alreadyExists
-        case .permissionDenied: .permissionDenied
-        case .failedPrecondition: .failedPrecondition
-        case .resourceExhausted: .resourceExhausted
-        case .deadlineExceeded: .deadlineExceeded
-        case .unavailable: .unavailable
-        default: .internalError
-        }
-    }
+extension VolumeArchive.Failure: CauseConvertible {
+    package var asCause: Cause { Cause(.failedPrecondition, description) }
 }

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarState
 
 extension RPCError {
     /// The status of a call that failed with an error of any part of the daemon.

@@ -1,8 +1,10 @@
 import FoundationEssentials
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarNet
 import StellarRuntime
+import StellarState
 import SwiftProtobuf
 
 /// containerd, through ``ContainerRuntime``.

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 import StellarSystem
 import Synchronization
 

@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarState
 import StellarSystem
 
 /// Small blocking file operations, for a thread pool.

@@ -1,8 +1,10 @@
 import Glibc
 import NIOPosix
+import StellarAgent
 import StellarCore
 import StellarLogs
 import StellarNet
+import StellarState
 import StellarSystem
 
 /// The files of containers under the data directory: `containers/<id>/` has the log, and what is mounted as

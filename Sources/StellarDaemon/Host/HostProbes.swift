@@ -1,8 +1,10 @@
 import NIOCore
+import StellarAgent
 import StellarCore
 import StellarNet
 import StellarRPC
 import StellarRuntime
+import StellarState
 
 /// Checks replicas from their host: commands through containerd, the rest over the network.
 struct HostProbes: ProbePort {

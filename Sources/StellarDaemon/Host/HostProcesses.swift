@@ -1,4 +1,5 @@
 import Glibc
+import StellarAgent
 import StellarCore
 import StellarRuntime
 import StellarSystem

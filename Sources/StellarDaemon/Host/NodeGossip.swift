@@ -2,6 +2,7 @@ import Logging
 import NIOPosix
 import StellarCore
 import StellarGossip
+import StellarState
 import StellarStore
 import Synchronization
 

@@ -1,3 +1,4 @@
+import StellarAgent
 import StellarCore
 import StellarNet
 

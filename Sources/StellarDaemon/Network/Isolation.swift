@@ -1,5 +1,6 @@
 import StellarCore
 import StellarNet
+import StellarState
 import StellarSystem
 
 /// Keeps the firewalls of this node's isolated containers: each lets in the addresses that its app has now.

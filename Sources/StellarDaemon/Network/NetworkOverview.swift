@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarNet
+import StellarState
 import StellarStore
 
 /// The cluster's network as one node sees it.

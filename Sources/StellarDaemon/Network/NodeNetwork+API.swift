@@ -1,5 +1,6 @@
 import StellarCore
 import StellarNet
+import StellarState
 import StellarStore
 
 /// What health and the API report of the network, and the routes that people add.

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarNet
+import StellarState
 
 /// What the firewall has to know of the other nodes.
 extension NodeNetwork {

@@ -1,6 +1,7 @@
 import Logging
 import StellarCore
 import StellarNet
+import StellarState
 import StellarStorage
 import StellarStore
 import StellarSystem

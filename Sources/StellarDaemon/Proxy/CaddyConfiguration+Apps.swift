@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 
 extension CaddyConfiguration {
     /// The part of the configuration that depends on apps. Caddy must reload when it changes.

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarNet
+import StellarState
 
 /// Caddy's JSON configuration.
 ///

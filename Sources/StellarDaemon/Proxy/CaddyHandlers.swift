@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 
 /// The Caddy handlers that apply an endpoint's settings to a request before it is proxied.
 struct CaddyHandlers {

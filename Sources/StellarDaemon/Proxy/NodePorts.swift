@@ -1,6 +1,7 @@
 import Logging
 import StellarCore
 import StellarNet
+import StellarState
 import StellarSystem
 
 /// This node's published ports: has the firewall lead them to the replicas that take requests.

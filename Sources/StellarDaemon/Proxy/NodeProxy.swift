@@ -3,6 +3,7 @@ import Logging
 import StellarCore
 import StellarNet
 import StellarRPC
+import StellarState
 import StellarStore
 import StellarSystem
 

@@ -1,5 +1,6 @@
 import Glibc
 import StellarNet
+import StellarState
 import StellarSystem
 
 /// The two processes of the proxy: Caddy, and the nameserver that it asks for replicas. They go on while the daemon does not run,

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarNet
+import StellarState
 import SwiftProtobuf
 
 /// Takes a replica out of the names, proxies and published ports of all nodes, before it stops.

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import SwiftProtobuf
 import Synchronization
 

@@ -3,6 +3,7 @@ import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
+import StellarState
 import SwiftProtobuf
 
 /// Commands in containers of their own.

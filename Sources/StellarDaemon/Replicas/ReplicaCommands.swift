@@ -4,6 +4,7 @@ import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
+import StellarState
 import SwiftProtobuf
 
 /// Runs commands in replicas, for people. The node that is asked passes everything on to the node of the replica.

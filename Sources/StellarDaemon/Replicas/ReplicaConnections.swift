@@ -5,6 +5,7 @@ import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
+import StellarState
 import SwiftProtobuf
 
 /// Connections to ports of replicas, for people whose machine is not in the cluster's network.

@@ -3,6 +3,7 @@ import StellarCore
 import StellarLogs
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import SwiftProtobuf
 import Synchronization
 

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarRPC
 import StellarRuntime
+import StellarState
 import StellarSystem
 import SwiftProtobuf
 

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 import StellarStore
 
 /// Finds the replica that a person means, and its node.

@@ -1,7 +1,9 @@
 import Glibc
+import StellarAgent
 import StellarCore
 import StellarGossip
 import StellarSimulation
+import StellarState
 import StellarStorage
 import StellarStore
 import StellarSystem

@@ -1,5 +1,7 @@
+import StellarAgent
 import StellarCore
 import StellarSimulation
+import StellarState
 
 /// How badly the steps of simulated hosts go.
 struct HostFaults: Sendable {

@@ -1,5 +1,7 @@
+import StellarAgent
 import StellarCore
 import StellarSimulation
+import StellarState
 import StellarStore
 import StellarSystem
 

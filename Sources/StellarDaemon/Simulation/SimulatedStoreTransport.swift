@@ -1,5 +1,6 @@
 import StellarCore
 import StellarSimulation
+import StellarState
 import StellarStore
 
 /// Gossip as the transport of a store.

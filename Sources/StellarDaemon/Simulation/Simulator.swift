@@ -1,5 +1,6 @@
 import StellarCore
 import StellarSimulation
+import StellarState
 import StellarSystem
 
 /// `stellar simulate`: runs clusters of this program's daemons in simulated time. It needs no root, no network and no containerd.

@@ -4,6 +4,7 @@ import StellarAPI
 import StellarCore
 import StellarNet
 import StellarRPC
+import StellarState
 import StellarStore
 import StellarSystem
 

@@ -5,6 +5,7 @@ import StellarCore
 import StellarGossip
 import StellarNet
 import StellarRPC
+import StellarState
 import StellarStorage
 import StellarStore
 import StellarSystem

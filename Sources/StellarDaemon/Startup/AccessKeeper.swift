@@ -3,6 +3,7 @@ import ServiceLifecycle
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarState
 import StellarStore
 import StellarSystem
 

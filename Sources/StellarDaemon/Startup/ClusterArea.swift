@@ -1,8 +1,10 @@
 import Logging
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarGossip
 import StellarRPC
+import StellarState
 import StellarStore
 
 /// This node among the others: gossip with its keys, and calls to other nodes.

@@ -2,6 +2,7 @@ import ServiceLifecycle
 import StellarCore
 import StellarNet
 import StellarRuntime
+import StellarState
 
 /// What `api`, `isolated` and `userns` of services need of this node, before a process starts and while it runs.
 struct ContainerGuards: ServiceLifecycle.Service {

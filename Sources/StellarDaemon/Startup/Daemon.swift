@@ -1,6 +1,7 @@
 import Glibc
 package import Logging
 import ServiceLifecycle
+import StellarAgent
 import StellarCore
 import StellarSystem
 import UnixSignals

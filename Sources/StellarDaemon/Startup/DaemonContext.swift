@@ -1,5 +1,6 @@
 import Logging
 import StellarCore
+import StellarState
 
 /// What every area of the daemon is built with.
 struct DaemonContext: Sendable {

@@ -1,4 +1,5 @@
 import ServiceLifecycle
+import StellarAgent
 import StellarCore
 import StellarNet
 import StellarStore

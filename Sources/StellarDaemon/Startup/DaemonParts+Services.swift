@@ -1,5 +1,7 @@
+import StellarAgent
 import StellarCore
 import StellarRPC
+import StellarState
 
 /// The services behind the API.
 extension DaemonParts {

@@ -1,5 +1,7 @@
+import StellarAgent
 import StellarCore
 import StellarNet
+import StellarState
 import StellarStore
 
 /// All parts of the daemon, connected with each other. Making them changes nothing outside of the data directory.

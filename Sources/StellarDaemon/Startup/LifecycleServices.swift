@@ -1,8 +1,10 @@
 import Logging
 import ServiceLifecycle
+import StellarAgent
 import StellarNet
 import StellarRPC
 import StellarRuntime
+import StellarState
 import StellarStore
 import StellarSystem
 import UnixSignals

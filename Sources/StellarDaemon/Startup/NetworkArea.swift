@@ -1,6 +1,7 @@
 import Logging
 import StellarCore
 import StellarNet
+import StellarState
 import StellarSystem
 
 /// The containers' network: bridge and firewall, this node's subnet, routes to the other nodes, the nameserver.

@@ -1,6 +1,8 @@
 import Logging
+import StellarAgent
 import StellarCore
 import StellarRuntime
+import StellarState
 import StellarStore
 
 /// The containers of this node: containerd, and the reconciler that acts on it.

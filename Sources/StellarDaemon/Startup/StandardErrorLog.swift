@@ -1,6 +1,7 @@
 import Glibc
 package import Logging
 import StellarCore
+import StellarState
 
 /// The daemon's log: one line per message on standard error.
 ///

@@ -1,5 +1,7 @@
 import ServiceLifecycle
+import StellarAgent
 import StellarCore
+import StellarState
 
 /// Reports this node's facts and follows those of the others, and whether they are there, until the daemon stops.
 struct StatusService: ServiceLifecycle.Service {

@@ -4,6 +4,7 @@ import NIOCore
 import StellarAPI
 import StellarCore
 import StellarRuntime
+import StellarState
 import StellarStore
 import StellarSystem
 

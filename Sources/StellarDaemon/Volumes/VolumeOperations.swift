@@ -1,10 +1,12 @@
 import FoundationEssentials
 import NIOCore
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
+import StellarState
 import SwiftProtobuf
 import Synchronization
 

@@ -3,7 +3,9 @@ import StellarStore
 import StellarTestKit
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Each invariant is violated once on purpose, so that a check that sees nothing does not pass for a cluster without
 /// faults.

@@ -3,6 +3,7 @@ import StellarSimulation
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Rollouts on whole daemons, with one fault each.
 struct RolloutFaultTests {

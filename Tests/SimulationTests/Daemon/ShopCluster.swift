@@ -3,6 +3,7 @@ import StellarSimulation
 import StellarTestKit
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// A simulated cluster with one app, `shop`, for tests of one fault each. The argument of its processes is its version.
 extension ClusterSimulation {

@@ -3,7 +3,9 @@ import StellarStore
 import StellarTestKit
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Clocks that were wrong, and what becomes of commands afterwards.
 struct WrongClockTests {

@@ -7,6 +7,7 @@ import SwiftProtobuf
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Tokens, codes, and what the role deploy may not do.
 @Suite struct AdmissionTests {

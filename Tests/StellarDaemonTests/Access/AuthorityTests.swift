@@ -7,6 +7,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The cluster's own certificates, with OpenSSL.
 @Suite struct AuthorityTests {

@@ -4,7 +4,9 @@ import StellarStore
 import StellarTestKit
 import Testing
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// The role deploy acts through a node that has not seen what an admin did.
 @Suite(.timeLimit(.minutes(10)))

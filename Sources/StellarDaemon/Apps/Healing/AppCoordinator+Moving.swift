@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 import StellarStore
 import StellarSystem
 

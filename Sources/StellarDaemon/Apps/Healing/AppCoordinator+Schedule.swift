@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 import StellarStore
 
 /// Whether a node gets replicas, and what becomes of those that it has.

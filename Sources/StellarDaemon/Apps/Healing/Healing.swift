@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 
 /// What becomes of the replicas of an app whose nodes are gone, are to be emptied, or are back: a pure function of what one node
 /// knows.
@@ -29,7 +31,7 @@ struct Healing {
     ///
     /// - Parameter limit: ``Service/lostAfter``.
     static func timeout(_ limit: Duration, hasLeft: Bool) -> Duration {
-        hasLeft ? max(limit, RemoteNames.leaveGrace) : limit
+        hasLeft ? max(limit, NodeView.leaveGrace) : limit
     }
 
     /// What a node that has just started reports of its replicas may be from before.

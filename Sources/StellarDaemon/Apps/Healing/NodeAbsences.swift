@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 import StellarSystem
 
 /// How long nodes have been away, or back, as one node saw it since its daemon started.

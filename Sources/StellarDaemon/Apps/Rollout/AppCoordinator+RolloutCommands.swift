@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 
 /// What people say to a rollout that is under way.
 extension AppCoordinator {

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 
 // The way of an app from one form to another: pure functions of what should run.
 extension DesiredApp {

@@ -1,5 +1,7 @@
 import Logging
+import StellarAgent
 import StellarCore
+import StellarState
 import StellarStore
 import StellarSystem
 

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 
 /// Whether the replicas that a rollout has changed so far work: the condition for its next turn.
 ///

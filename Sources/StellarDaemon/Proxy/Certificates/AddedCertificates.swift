@@ -1,6 +1,7 @@
 import Glibc
 import StellarCore
 import StellarRPC
+import StellarState
 
 /// Certificates that people gave the cluster. Each is one file with its key in Caddy's storage, which ``SharedCertificates`` gives
 /// to all nodes.

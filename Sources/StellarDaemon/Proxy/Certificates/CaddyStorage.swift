@@ -1,5 +1,6 @@
 import Glibc
 import StellarCore
+import StellarState
 import StellarSystem
 
 /// The directory in which Caddy keeps certificates, keys and accounts. It is accessed with the permissions of Caddy's user.

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarRPC
+import StellarState
 
 /// The certificate of a host with HTTPS, as Caddy's files have it.
 struct HostCertificate: Sendable, Hashable {

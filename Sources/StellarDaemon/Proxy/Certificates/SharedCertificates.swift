@@ -1,6 +1,7 @@
 import Logging
 import StellarGossip
 import StellarRPC
+import StellarState
 import StellarStore
 import StellarSystem
 

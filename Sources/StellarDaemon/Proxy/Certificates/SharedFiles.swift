@@ -1,3 +1,5 @@
+import StellarState
+
 /// Files of Caddy's storage that all nodes have. Only together are they of use, so they are one value of the store.
 struct SharedFiles: StoredValue {
     /// When the last of them was written, in nanoseconds since 1970.

@@ -1,6 +1,8 @@
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarSimulation
+import StellarState
 import StellarStore
 
 /// Checks the invariants of a cluster whose faults are over.

@@ -1,4 +1,6 @@
+import StellarAgent
 import StellarCore
+import StellarState
 
 /// Checks the promises of healing.
 extension ClusterSimulation {

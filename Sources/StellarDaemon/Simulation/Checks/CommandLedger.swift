@@ -1,4 +1,5 @@
 import StellarCore
+import StellarState
 import StellarStore
 
 /// The commands that clients gave, their outcomes, and the invariants that a run violated.

@@ -1,5 +1,7 @@
+import StellarAgent
 import StellarCore
 import StellarSimulation
+import StellarState
 import StellarStore
 
 /// Faults that a cluster of daemons goes through while clients give commands.

@@ -1,5 +1,6 @@
 import StellarCore
 import StellarSimulation
+import StellarState
 import StellarStore
 
 /// Clients that give commands about a few apps at random nodes.

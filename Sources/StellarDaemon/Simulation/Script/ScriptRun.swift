@@ -1,5 +1,6 @@
 import StellarCore
 import StellarSimulation
+import StellarState
 
 /// Plays a ``FailureScript`` on a ``ClusterSimulation``, and writes down what happens.
 final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulation

@@ -1,0 +1,42 @@
+package import StellarCore
+import StellarState
+import StellarSystem
+
+/// A health check that a slot's machine wants.
+package struct PlannedCheck: Sendable {
+    package var id: ContainerID
+    /// The machine's number of it.
+    package var number: Int
+    package var check: HealthCheck
+    package var address: IPv4Address?
+}
+
+/// Runs health checks. Those of about the same moment run together: to wake the daemon costs more than a check.
+extension Reconciler {
+    /// The shortest interval of an app file. A check is at most half of it early or late.
+    private static let checkTick = Duration.milliseconds(100)
+
+    package func plan(_ check: PlannedCheck, at wanted: ContinuousClock.Instant) {
+        let tick = start + Self.checkTick * Int(((wanted - start) / Self.checkTick).rounded())
+        let moment = wanted - clock.now > Self.checkTick / 2 ? tick : wanted
+        plannedChecks[moment, default: []].append(check)
+        guard plannedChecks[moment]?.count == 1 else { return }
+        queue.submit { [weak self, clock] in
+            guard (try? await clock.sleep(until: moment)) != nil else { return }
+            await self?.runChecks(of: moment)
+        }
+    }
+
+    private func runChecks(of moment: ContinuousClock.Instant) async {
+        // A slot may have another process since its check was planned.
+        let due = plannedChecks.removeValue(forKey: moment)?.filter { machines[$0.id]?.checks?.number == $0.number }
+        await withDiscardingTaskGroup { [probes = runner.probes] group in
+            for planned in due ?? [] {
+                group.addTask {
+                    let finding = await probes.run(planned.check, planned.id, at: planned.address)
+                    await self.send(planned.id) { $0.checked(planned.number, finding, now: self.now) }
+                }
+            }
+        }
+    }
+}

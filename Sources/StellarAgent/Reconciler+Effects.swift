@@ -1,0 +1,248 @@
+import Logging
+package import StellarCore
+import StellarState
+import StellarSystem
+
+/// The interpreter of the slots' machines.
+extension Reconciler {
+    /// A step that a machine wants, and the requests that get its progress.
+    private struct Performance {
+        var step: SlotStep
+        var tokens: [SlotMachine.Token]
+    }
+
+    /// Gives a slot's machine an event, and does what it wants.
+    package func send(_ id: ContainerID, _ event: (inout SlotMachine) -> [SlotEffect]) {
+        guard let first = advance(id, event) else { return }
+        queue.submit { [weak self] in await self?.perform(first, id) }
+    }
+
+    /// Performs a step and those that follow it, until the slot is idle.
+    private func perform(_ first: Performance, _ id: ContainerID) async {
+        var next: Performance? = first
+        while let current = next {
+            let result = await result(of: current, id)
+            next = advance(id) { $0.stepped(result, now: now) }
+        }
+    }
+
+    /// - Returns: The step that the machine wants, if it wants one.
+    private func advance(_ id: ContainerID, _ event: (inout SlotMachine) -> [SlotEffect]) -> Performance? {
+        ensureMachine(id)
+        let before = machines[id]?.status
+        let effects = event(&machines[id, default: SlotMachine(id: id)])
+        if let status = machines[id]?.status, status != before {
+            statusSignal.yield()
+            report(id, before ?? SlotStatus(), status)
+        }
+        return interpret(effects, id)
+    }
+
+    private func interpret(_ effects: [SlotEffect], _ id: ContainerID) -> Performance? {
+        var performance: Performance?
+        for effect in effects {
+            switch effect {
+            case .perform(let step, let tokens):
+                assert(performance == nil, "\(id): two steps at once")
+                performance = Performance(step: step, tokens: tokens)
+            case .endPull: pulls.end(id)
+            case .publish(let slot, let address, let since):
+                let endpoints = slot.service.endpoints.map(ReplicaStatus.Port.init)
+                let pid = machines[id]?.status.pid ?? 0
+                var replica = Replica(address: address, endpoints: endpoints, startedAt: since, pid: pid)
+                replica.isPublished = !slot.service.ports.isEmpty
+                replica.drainTimeout = slot.service.drainTimeout
+                replica.isServing = machines[id]?.status.isServing ?? true
+                directory.set(id, on: node.id, replica)
+            case .serve(let isServing):
+                guard var replica = directory.replica(id, on: node.id) else { break }
+                replica.isServing = isServing
+                directory.set(id, on: node.id, replica)
+            case .check(let number, let check, let address, let moment):
+                plan(PlannedCheck(id: id, number: number, check: check, address: address), at: moment)
+            case .withdraw:
+                // Its process runs: what stops it does so when it has no requests any more.
+                if machines[id]?.hasProcess == true {
+                    machines[id]?.withdrawn = directory.replica(id, on: node.id)
+                }
+                directory.set(id, on: node.id, nil)
+            case .startTimer(let timer, let moment):
+                queue.submit { [weak self, clock] in
+                    guard (try? await clock.sleep(until: moment)) != nil else { return }
+                    await self?.send(id) { $0.timerFired(timer, now: SlotTime(clock)) }
+                }
+            case .probe(let pid, let ending):
+                if let sample = runner.processes.sample(pid), !sample.hasEnded { break }
+                send(id) { $0.processEnded(pid: pid, ending, now: now) }
+            case .report(let tokens, let line): watchers.report(tokens, line)
+            case .resolve(let tokens, let failure): watchers.resolve(tokens, failure)
+            case .log(let what): log(what, id)
+            case .forget:
+                machines[id] = nil
+                statusSignal.yield()
+            }
+        }
+        return performance
+    }
+
+    private func log(_ what: SlotLog, _ id: ContainerID) {
+        switch what {
+        case .healthChanged(.unhealthy, let reason):
+            logger.warning("unhealthy", metadata: ["slot": "\(id)", "reason": "\(reason)"])
+        case .healthChanged(let health, _): logger.info("\(health.rawValue)", metadata: ["slot": "\(id)"])
+        case .processEnded(let reason, .leave(let why)):
+            logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "no: \(why)"])
+        case .processEnded(let reason, .restart(let moment)):
+            // The clock has gone on since the moment was set: 15.9998 s were 16.
+            let tenths = (max(moment - clock.now, .zero) / .milliseconds(100)).rounded(.up)
+            let delay = GoDuration.format(.milliseconds(100) * Int(tenths))
+            logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "in \(delay)"])
+        case .didNotRun(let failure):
+            logger.warning("slot does not run", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
+        case .notRemoved(let failure):
+            logger.warning(
+                "cannot remove a slot; retrying",
+                metadata: ["slot": "\(id)", "reason": "\(failure.reason)"]
+            )
+        case .notUndone(let failure):
+            logger.warning(
+                "cannot undo a failed start; retrying",
+                metadata: ["slot": "\(id)", "reason": "\(failure.reason)"]
+            )
+        }
+    }
+
+    // MARK: Steps
+
+    private func result(of performance: Performance, _ id: ContainerID) async -> SlotStepResult {
+        do {
+            return try await perform(performance.step, performance.tokens, id)
+        } catch {
+            let failure = SlotFailure(id, error)
+            return Task.isCancelled ? .stopping(failure) : .failed(failure)
+        }
+    }
+
+    private func perform(
+        _ step: SlotStep,
+        _ tokens: [SlotMachine.Token],
+        _ id: ContainerID
+    ) async throws -> SlotStepResult {
+        switch step {
+        case .observe(let slot, let isBegun): return .observed(try await observe(slot, isBegun: isBegun))
+        case .checkImage(let service): return .image(isPresent: try await runner.hasImage(service))
+        case .pull(let service): try await pull(service, id, tokens)
+        case .begin(let operation): try await slotJournal.begin(id, operation)
+        case .finish: try await slotJournal.finish(id)
+        case .stop(let grace):
+            await drain(id)
+            try await runner.stop(id, grace: grace)
+        case .tearDown(let grace):
+            await drain(id)
+            try await runner.tearDown(id.description, grace: grace)
+        case .remove(let grace):
+            await drain(id)
+            let own = grace == nil ? try await runner.runtime.container(id)?.grace : nil
+            try await runner.tearDown(id.description, grace: grace ?? own ?? Service.defaultStopGracePeriod)
+            try await addresses.release(id.description, node: node.id)
+            await leases.release(id)
+        case .start(let slot, let isNew): return try await start(slot, isNew: isNew, tokens)
+        }
+        return .done
+    }
+
+    /// Waits until no proxy has requests under way for a slot that is about to stop.
+    private func drain(_ id: ContainerID) async {
+        guard let replica = machines[id]?.withdrawn.take() else { return }
+        await drained(id, replica)
+    }
+
+    private func observe(_ slot: Slot, isBegun: Bool) async throws -> SlotObservation {
+        let container = try await runner.runtime.container(slot.id)
+        try await claim(slot, isRunning: container?.task?.isAlive == true)
+        if let old = container?.labels, old.dictionary != slot.service.labels.dictionary,
+            container?.specification == SpecificationHash(of: slot.service)
+        {
+            do { try await runner.runtime.relabel(slot, replacing: old) } catch {
+                logger.warning(
+                    "cannot change labels",
+                    metadata: ["slot": "\(slot.id)", "reason": "\(Cause(of: error).message)"]
+                )
+            }
+        }
+        var observation = SlotObservation(container: container)
+        let report = store.report(of: slot.id, on: node.id)
+        if let (fact, time) = report, let task = container?.task,
+            fact.pid == task.pid && fact.startedAt > 0
+                || fact.isOlder(than: task) && fact.specification == container?.specification
+        {
+            observation.startedAt = fact.pid == task.pid ? fact.startedAt : time
+            let past = SlotPast(fact, at: time, task)
+            (observation.restarts, observation.restartsInARow) = (past.restarts, past.restartsInARow)
+            if case .known(let health) = fact.health { observation.health = health }
+        }
+        if container?.task?.isAlive == true { observation.check = await runner.healthCheck(slot.service) }
+        // A process that lives was started after everything else was done, unless it is of a start that a crash cut off.
+        observation.isAttached = isBegun && container?.task?.isAlive == true
+        guard slot.service.network else {
+            try await releaseUnusedAddress(slot.id, hasContainer: container != nil)
+            return observation
+        }
+        if observation.isAttached { observation.isAttached = try await runner.network.isAttached(slot.id) }
+        observation.address = await addresses.address(of: slot.id.description, node: node.id)
+        return observation
+    }
+
+    /// Releases the address that an earlier form of a slot without the network had.
+    ///
+    /// - Parameter hasContainer: the slot has a container, which may be of that form: then it keeps the address. Without
+    ///   one, a crash interrupted its removal, and the namespace that is left would connect the new container.
+    private func releaseUnusedAddress(_ id: ContainerID, hasContainer: Bool) async throws {
+        guard await addresses.address(of: id.description, node: node.id) != nil else { return }
+        if try await runner.network.address(id.description) != nil {
+            guard !hasContainer else { return }
+            try await runner.network.detach(id.description)
+        }
+        try await addresses.release(id.description, node: node.id)
+    }
+
+    private func pull(_ service: Service, _ id: ContainerID, _ tokens: [SlotMachine.Token]) async throws {
+        let (runner, watchers) = (runner, watchers)
+        try await pulls.run(id, isEndedAs: "it is not wanted so any more") {
+            try await runner.ensureImage(service) { step in
+                watchers.report(tokens, SlotProgress(id: id, state: .pulling, pull: step))
+            }
+        }
+    }
+
+    private func start(_ slot: Slot, isNew: Bool, _ tokens: [SlotMachine.Token]) async throws -> SlotStepResult {
+        let (id, watchers) = (slot.id, watchers)
+        let report: SlotRunner.Report = { state, pull in
+            watchers.report(tokens, SlotProgress(id: id, state: state, pull: pull))
+        }
+        var address: IPv4Address?
+        if slot.service.network {
+            address = try await addresses.allocate([id.description], node: node.id)[id.description]
+        } else {
+            try await releaseUnusedAddress(id, hasContainer: !isNew)
+        }
+        do {
+            // Beside the start, which takes longer.
+            async let check = runner.healthCheck(slot.service)
+            var running =
+                isNew
+                ? try await runner.bringUp(slot, address, report: report)
+                : try await runner.restart(slot, address, report: report)
+            running.check = await check
+            return .started(running)
+        } catch let failure as SlotFailure where failure.hasRun {
+            var ending = ending(failure.exitStatus, id)
+            ending.output = failure.log
+            return .ended(failure, ending)
+        }
+    }
+
+    func ending(_ status: UInt32?, _ id: ContainerID) -> SlotEnding {
+        SlotEnding(status: status, words: runner.describe(status, id))
+    }
+}

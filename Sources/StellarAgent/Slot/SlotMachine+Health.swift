@@ -1,0 +1,103 @@
+import StellarCore
+import StellarState
+
+/// Whether the process of the slot works. ``HealthTracker`` has the rules.
+extension SlotMachine {
+    /// The checks of one process.
+    struct Checks: Sendable {
+        var pid: UInt32
+        var tracker: HealthTracker<Instant>
+        /// The check that is planned or under way.
+        var number: Int
+        /// The restart that follows if it stays unhealthy, with what the restarts will have come to.
+        var restart: (timer: Int, tracker: RestartTracker<Instant>)?
+        /// Why no restart follows, in words.
+        var note = ""
+        /// What the last check said that was reported.
+        var output = ""
+
+        var reason: String { [output, note].filter { !$0.isEmpty }.joined(separator: "; ") }
+    }
+
+    /// Begins to check a process, or goes on with it. What is known of its health holds until a check says otherwise.
+    package mutating func check(_ running: SlotRunner.Running, _ now: SlotTime) -> [SlotEffect] {
+        guard let check = running.check else {
+            endChecks()
+            return []
+        }
+        let known = checks?.pid == running.pid ? checks?.tracker.health : running.health
+        if let checks, checks.pid == running.pid, checks.tracker.check == check { return [] }
+        let tracker = HealthTracker(check, start: now.instant, health: known ?? .starting)
+        let number = newTimer()
+        let output = checks?.pid == running.pid ? checks?.output : nil
+        checks = Checks(pid: running.pid, tracker: tracker, number: number, output: output ?? "")
+        status.health = tracker.health
+        let first = [SlotEffect.check(number, check, running.address, at: now.instant)]
+        return tracker.health == .unhealthy ? first + planRestart(now) : first
+    }
+
+    /// Its process is about to go, or has gone.
+    mutating func endChecks() {
+        guard checks != nil else { return }
+        checks = nil
+        (status.health, status.healthReason) = (nil, "")
+    }
+
+    /// A check is over.
+    package mutating func checked(_ number: Int, _ finding: ProbeFinding, now: SlotTime) -> [SlotEffect] {
+        guard var checks, checks.number == number else { return [] }
+        let before = checks.tracker.health
+        var reason = ""
+        switch finding {
+        case .healthy: checks.tracker.checked(isHealthy: true, now: now.instant)
+        case .unhealthy(let words):
+            checks.tracker.checked(isHealthy: false, now: now.instant)
+            reason = words
+        case .unknown: break
+        }
+        checks.number = newTimer()
+        let health = checks.tracker.health
+        if health == .healthy { (checks.restart, checks.note) = (nil, "") }
+        // Each output may be another one, and goes to all nodes: after 1, 2, 4, 8 … failures.
+        let isNews = health != .healthy && !reason.isEmpty && checks.tracker.failures.nonzeroBitCount == 1
+        if health != before || isNews {
+            checks.output = reason
+            status.healthReason = checks.reason
+        }
+        self.checks = checks
+        let next = now.instant + checks.tracker.pause
+        let again = SlotEffect.check(checks.number, checks.tracker.check, status.address, at: next)
+        guard health != before else { return [again] }
+        status.health = health
+        let changed: [SlotEffect] = [.log(.healthChanged(health, reason)), .serve(health == .healthy), again]
+        return health == .unhealthy ? changed + planRestart(now) : changed
+    }
+
+    /// It gets some time to recover, which doubles with each restart.
+    private mutating func planRestart(_ now: SlotTime) -> [SlotEffect] {
+        guard let policy = desired?.slot.service.restart else { return [] }
+        var tracker = tracker ?? RestartTracker(policy: policy)
+        switch tracker.exited(.init(status: Self.unknownStatus), at: now.instant) {
+        case .leave(let why):
+            checks?.note = "it is not restarted: \(why)"
+            status.healthReason = checks?.reason ?? ""
+            return []
+        case .restart(let moment):
+            let timer = newTimer()
+            checks?.restart = (timer, tracker)
+            return [.startTimer(timer, at: moment)]
+        }
+    }
+
+    /// It did not recover.
+    mutating func restartUnhealthy(_ now: SlotTime) -> [SlotEffect] {
+        guard let (timer, tracker) = checks?.restart else { return [] }
+        guard case .idle(let rest) = state else {
+            // Something else is being done about it, which may end its process.
+            return [.startTimer(timer, at: now.instant + Self.firstRetry)]
+        }
+        self.tracker = tracker
+        (status.restarts, status.restartsInARow) = (tracker.restarts, tracker.restartsInARow)
+        return restart(rest, [], because: "it was unhealthy: \(status.healthReason)")
+    }
+}

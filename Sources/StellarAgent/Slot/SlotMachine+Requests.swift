@@ -1,0 +1,247 @@
+import StellarCore
+import StellarState
+
+/// What people, passes, timers and processes set in motion.
+extension SlotMachine {
+    /// Bring the slot to run, from whatever state it is in.
+    package mutating func request(_ occasion: Occasion, _ token: Token? = nil) -> [SlotEffect] {
+        let tokens = token.map { [$0] } ?? []
+        guard desired != nil else { return resolve(tokens, nil) }
+        switch state {
+        case .busy(var activity):
+            activity.next.occasion = max(activity.next.occasion ?? occasion, occasion)
+            activity.next.tokens += tokens
+            state = .busy(activity)
+            return []
+        case .idle(let rest): return run(occasion, rest, tokens)
+        }
+    }
+
+    /// Stop the slot's process and start it again.
+    mutating func requestRestart(_ token: Token? = nil) -> [SlotEffect] {
+        let tokens = token.map { [$0] } ?? []
+        guard desired != nil else { return resolve(tokens, nil) }
+        switch state {
+        case .busy(var activity):
+            activity.next.isRestart = true
+            activity.next.tokens += tokens
+            state = .busy(activity)
+            return []
+        case .idle(let rest): return restart(rest, tokens)
+        }
+    }
+
+    /// Stop the slot's process, if it has one, and start it again when that is possible.
+    mutating func requestStop(because reason: String) -> [SlotEffect] {
+        switch state {
+        case .busy: requestRestart()
+        case .idle(.running(let pid)): stop(pid, because: reason)
+        case .idle: []
+        }
+    }
+
+    /// Remove all of a slot that should not be here.
+    mutating func requestRemoval(_ token: Token? = nil) -> [SlotEffect] {
+        let tokens = token.map { [$0] } ?? []
+        guard desired == nil else { return resolve(tokens, nil) }
+        if isShown { show(.deleting) }
+        switch state {
+        case .busy(var activity):
+            if case .removal = activity.work {
+                activity.tokens += tokens
+                state = .busy(activity)
+                return []
+            }
+            activity.next.isRemoval = true
+            activity.next.removalTokens += tokens
+            state = .busy(activity)
+            return []
+        case .idle(.removalFailed(_, let delay)): return remove(tokens, delay: delay)
+        case .idle: return remove(tokens)
+        }
+    }
+
+    /// A pass found this container, or none.
+    ///
+    /// - Parameters:
+    ///   - ending: how its process ended, where ``needsEnding`` and there is one that did.
+    ///   - past: what is known from before the daemon started.
+    package mutating func passed(
+        _ container: ObservedContainer?,
+        _ ending: SlotEnding?,
+        past: SlotPast? = nil,
+        now: SlotTime
+    ) -> [SlotEffect] {
+        guard case .idle(let rest) = state else { return [] }
+        guard let desired else {
+            if case .removalFailed = rest { return [] }
+            return requestRemoval()
+        }
+        if case .backingOff = rest { return [] }
+        if let container, !container.isMade(from: desired.specification) { return request(.noticed) }
+        if journal == nil {
+            if let task = container?.task, task.isAlive {
+                return rest == .running(pid: task.pid) ? [] : request(.noticed)
+            }
+            // An exit whose event did not arrive.
+            if case .running(let pid) = rest {
+                return [.probe(pid: pid, ending ?? SlotEnding(status: nil, words: Self.unknownEnding))]
+            }
+        }
+        if rest == .ended { return [] }
+        if journal == nil, rest == .waiting, let container {
+            status.endedPID = container.task?.pid ?? 0
+            if let past, tracker == nil {
+                (status.restarts, status.restartsInARow) = (past.restarts, past.restartsInARow)
+                // After a reboot there is no task; what is to run always is tried again then.
+                if past.isOver, container.task != nil || desired.slot.service.restart.condition != .always {
+                    show(past.hasFailed ? .failed : .stopped, past.reason, isOver: true)
+                    status.output = past.output
+                    state = .idle(.ended)
+                    return []
+                }
+                tracker = past.tracker(desired.slot.service.restart)
+                // After a reboot there is nothing to wait for.
+                if container.task != nil, let effects = goOn(from: past, ending, now) { return effects }
+            }
+            if isOver(desired.slot, container, ending, now) { return [] }
+        }
+        // A crash cut off its start: the restarts before it count.
+        if journal != nil, rest == .waiting, tracker == nil, let past, past.specification == desired.specification {
+            tracker = past.tracker(desired.slot.service.restart)
+        }
+        return request(.noticed)
+    }
+
+    /// Goes on with a wait that an earlier daemon began, or with the end of a process that it did not see.
+    private mutating func goOn(from past: SlotPast, _ ending: SlotEnding?, _ now: SlotTime) -> [SlotEffect]? {
+        let (wait, isNonsense) = past.nextTry.subtractingReportingOverflow(now.seconds)
+        if !isNonsense, wait > 0, let limit = desired?.slot.service.restart.maxDelay {
+            let timer = newTimer()
+            state = .idle(.backingOff(timer: timer))
+            show(.restarting, past.reason)
+            (status.output, status.nextTry) = (past.output, past.nextTry)
+            return [.startTimer(timer, at: now.instant + min(.seconds(wait), limit))]
+        }
+        guard let run = past.run, let ending else { return nil }
+        tracker?.started(at: now.instant - run)
+        let (rest, effects) = decide(ending, now)
+        state = .idle(rest)
+        return effects
+    }
+
+    static let unknownEnding = "and its exit status is not known"
+
+    /// Its process ended before this daemon started, in a way that its policy calls final.
+    private mutating func isOver(
+        _ slot: Slot,
+        _ container: ObservedContainer,
+        _ ending: SlotEnding?,
+        _ now: SlotTime
+    ) -> Bool {
+        guard let task = container.task else {
+            guard slot.service.restart.condition == .never else { return false }
+            show(.stopped, "it has ended; its exit status is not known", isOver: true)
+            state = .idle(.ended)
+            return true
+        }
+        var tracker = RestartTracker<Instant>(policy: slot.service.restart)
+        guard case .leave(let why) = tracker.exited(.init(status: task.exitStatus), at: now.instant) else {
+            return false
+        }
+        let reason = "it ended \(ending?.words ?? Self.unknownEnding); \(why)"
+        show(task.exitStatus == 0 ? .stopped : .failed, reason, isOver: true)
+        state = .idle(.ended)
+        return true
+    }
+
+    /// containerd says that the slot's process ended.
+    package mutating func exited(_ ending: SlotEnding) -> [SlotEffect] {
+        switch state {
+        case .idle(.running(let pid)): return [.probe(pid: pid, ending)]
+        case .idle: return []
+        case .busy(var activity):
+            guard case .up(let run, let step) = activity.work else { return [] }
+            switch step {
+            case .observing:
+                if case .running(let pid) = run.rest { return [.probe(pid: pid, ending)] }
+            // It may be the process that is being started: that is known when its pid is.
+            case .starting(let isNew, _): activity.work = .up(run, .starting(isNew: isNew, exit: ending))
+            case .finishing(let running, let isAdopted, _):
+                activity.work = .up(run, .finishing(running, isAdopted: isAdopted, exit: ending))
+            default: break
+            }
+            state = .busy(activity)
+            return []
+        }
+    }
+
+    /// The process is gone.
+    mutating func processEnded(pid: UInt32, _ ending: SlotEnding, now: SlotTime) -> [SlotEffect] {
+        switch state {
+        case .idle(.running(pid)):
+            let (rest, effects) = decide(ending, now)
+            state = .idle(rest)
+            return effects
+        case .busy(var activity):
+            guard case .up(var run, .observing) = activity.work, run.rest == .running(pid: pid) else { return [] }
+            let (rest, effects) = decide(ending, now)
+            run.rest = rest
+            activity.work = .up(run, .observing)
+            state = .busy(activity)
+            return effects
+        default: return []
+        }
+    }
+
+    mutating func timerFired(_ timer: Int, now: SlotTime) -> [SlotEffect] {
+        if checks?.restart?.timer == timer { return restartUnhealthy(now) }
+        switch state {
+        case .idle(.backingOff(timer)): return request(.due)
+        case .idle(.removalFailed(timer, _)): return requestRemoval()
+        case .busy(var activity):
+            // The activity may end where it began, and no other timer follows.
+            guard case .up(let run, _) = activity.work, run.rest == .backingOff(timer: timer) else { return [] }
+            activity.next.firedTimer = timer
+            state = .busy(activity)
+            return []
+        default: return []
+        }
+    }
+
+    /// What the restart policy says to an end.
+    mutating func decide(_ ending: SlotEnding, _ now: SlotTime) -> (Rest, [SlotEffect]) {
+        var effects: [SlotEffect] = [.withdraw]
+        endChecks()
+        guard let policy = desired?.slot.service.restart else { return (.waiting, effects) }
+        let reason = "it ended \(ending.words)"
+        var tracker = tracker ?? RestartTracker(policy: policy)
+        // An end without a known status counts as a failure.
+        let decision = tracker.exited(.init(status: ending.status ?? Self.unknownStatus), at: now.instant)
+        self.tracker = tracker
+        if status.pid > 0 { status.endedPID = status.pid }
+        (status.pid, status.restarts, status.restartsInARow) = (0, tracker.restarts, tracker.restartsInARow)
+        effects.append(.log(.processEnded(reason, decision)))
+        switch decision {
+        case .leave(let why):
+            show(ending.status == 0 ? .stopped : .failed, "\(reason); \(why)", isOver: true)
+            status.output = ending.output
+            return (.ended, effects)
+        case .restart(let moment):
+            show(.restarting, reason)
+            status.output = ending.output
+            status.nextTry = now.seconds + (moment - now.instant).components.seconds
+            let timer = newTimer()
+            return (.backingOff(timer: timer), effects + [.startTimer(timer, at: moment)])
+        }
+    }
+
+    static let unknownStatus: UInt32 = 255
+}
+
+extension SlotPast {
+    /// Goes on with what was counted.
+    fileprivate func tracker(_ policy: RestartPolicy) -> RestartTracker<ContinuousClock.Instant> {
+        RestartTracker(policy: policy, restartsInARow: restartsInARow, restarts: restarts)
+    }
+}

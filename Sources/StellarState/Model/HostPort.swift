@@ -1,0 +1,57 @@
+import Glibc
+import StellarCore
+
+/// `host:port`, `[v6]:port`, or a bare host where a port is understood.
+package struct HostPort: Sendable, Hashable, CustomStringConvertible {
+    package var host: String
+    package var port: Int
+
+    package init(host: String, port: Int) {
+        self.host = host
+        self.port = port
+    }
+
+    package init?(_ text: String, defaultPort: Int? = nil) {
+        var host = text[...]
+        var port = defaultPort
+        let afterBracket = text.lastIndex(of: "]")
+        if let colon = text.lastIndex(of: ":"), afterBracket.map({ $0 < colon }) ?? true {
+            guard let number = Int(text[text.index(after: colon)...]),
+                String(number) == text[text.index(after: colon)...]
+            else { return nil }
+            host = text[..<colon]
+            port = number
+        }
+        if host.first == "[", host.last == "]" {
+            host = host.dropFirst().dropLast()
+            // A dual-stack socket reports its IPv4 peers in this form.
+            if host.hasPrefix("::ffff:"), IPv4Address(String(host.dropFirst(7))) != nil { host = host.dropFirst(7) }
+        } else if host.contains(":") {
+            return nil
+        }
+        guard !host.isEmpty, let port, (1...65_535).contains(port) else { return nil }
+        self.init(host: String(host), port: port)
+    }
+
+    package var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+
+    /// The host is an IPv4 or IPv6 address, not a name.
+    package var isNumeric: Bool { isIPv4 || isIPv6 }
+
+    /// 0.0.0.0 or ::, on which a server listens on all addresses of the host, and which nobody can be reached on.
+    package var isEveryAddress: Bool {
+        isIPv4 ? host == "0.0.0.0" : bytes(AF_INET6)?.allSatisfy { $0 == 0 } ?? false
+    }
+
+    /// 127/8 or ::1: only programs of this host get there.
+    package var isLoopback: Bool { isIPv4 && host.hasPrefix("127.") || host == "::1" || host == "localhost" }
+
+    private var isIPv4: Bool { bytes(AF_INET) != nil }
+    private var isIPv6: Bool { bytes(AF_INET6) != nil }
+
+    /// The host as an address of this family, in 16 bytes; nil for any other text.
+    private func bytes(_ family: Int32) -> [UInt8]? {
+        var bytes = [UInt8](repeating: 0, count: 16)
+        return inet_pton(family, host, &bytes) == 1 ? bytes : nil
+    }
+}

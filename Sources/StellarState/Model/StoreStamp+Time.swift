@@ -1,0 +1,12 @@
+package import StellarStore
+package import SwiftProtobuf
+
+extension StoreStamp {
+    /// The wall clock's part of it.
+    package var timestamp: Google_Protobuf_Timestamp {
+        var time = Google_Protobuf_Timestamp()
+        time.seconds = Int64(milliseconds / 1000)
+        time.nanos = Int32(milliseconds % 1000) * 1_000_000
+        return time
+    }
+}

@@ -1,0 +1,213 @@
+package import StellarCore
+import StellarNet
+package import StellarStorage
+package import StellarStore
+import StellarSystem
+import Synchronization
+
+/// The addresses of this node's containers: allocated in memory, and on the disk before the caller gets them. They are not
+/// replicated, as they are of this node's subnet, which ``NodeNetwork`` sets.
+///
+/// Keys are those of the original: `ips.<node>.<container id>`.
+package actor IPAllocator {
+    private let store: any StorePort
+    private let database: Database
+    private let node: String
+    private var pool: AddressPool? {
+        didSet { owners.set(pool?.allocations.map { ($0.id, $0.address) } ?? []) }
+    }
+    /// The same for readers that cannot wait.
+    package nonisolated let owners = AddressOwners()
+    /// The addresses from the disk, while the node has no subnet yet.
+    private var stored: [String: IPv4Address] = [:]
+    /// The containers whose address the host has confirmed.
+    private var confirmed: Set<String> = []
+    private var waitForSubnet: @Sendable () async throws -> Void = {}
+    private let turn = KeyedLock<Int>()
+
+    /// - Parameter store: its node is the owner of the addresses.
+    package init(store: any StorePort, database: Database) {
+        self.store = store
+        self.database = database
+        node = store.node
+    }
+
+    /// Reads back what is stored.
+    package func load() async throws {
+        let prefix = key("")
+        let entries = try await database.read { try Buckets($0).entries(in: StoreBucket.network, prefix: prefix) }
+        for entry in entries {
+            guard let address = IPv4Address(String(decoding: entry.value, as: UTF8.self)) else { continue }
+            stored[String(entry.key.dropFirst(prefix.count))] = address
+        }
+    }
+
+    /// - Parameter wait: returns when containers may start on the node's subnet, or throws why they may not. Called before
+    ///   each allocation.
+    package func beforeAllocating(_ wait: @escaping @Sendable () async throws -> Void) { waitForSubnet = wait }
+
+    /// Gives addresses of this subnet from now on. Addresses outside of it are dropped, here and on the disk.
+    ///
+    /// - Returns: whether some were dropped.
+    @discardableResult
+    package func use(_ subnet: IPv4Subnet) async throws -> Bool {
+        try await turn.withUncancelledLock(0) { try await self.useInTurn(subnet) }
+    }
+
+    private func useInTurn(_ subnet: IPv4Subnet) async throws -> Bool {
+        guard pool?.subnet != subnet else { return false }
+        let held = pool.map { $0.allocations.map { ($0.id, $0.address) } } ?? stored.map { ($0.key, $0.value) }
+        var new = AddressPool(subnet: subnet)
+        var dropped: [String] = []
+        for (id, address) in held.sorted(by: { $0.0 < $1.0 }) {
+            do {
+                try new.reserve(address, for: id)
+            } catch {
+                dropped.append(key(id))
+            }
+        }
+        if !dropped.isEmpty {
+            let keys = dropped
+            try await database.write { connection in
+                for key in keys { try Buckets(connection).remove(key, in: StoreBucket.network) }
+            }
+        }
+        (pool, stored) = (new, [:])
+        return !dropped.isEmpty
+    }
+
+    /// The addresses of containers; a container without one gets one.
+    package func allocate(_ ids: [String], node: String) async throws -> [String: IPv4Address] {
+        try await allocate(ids, node: node, changes: []) { _ in }.addresses
+    }
+
+    /// The addresses of containers; a container without one gets one. They are on the disk in one transaction with `changes`
+    /// of the store and with `alongside`. Waits for the node's subnet, within bounds.
+    package func allocate(
+        _ ids: [String],
+        node: String,
+        changes: [StoreChange],
+        alongside: @escaping @Sendable (Connection) throws -> Void
+    ) async throws -> (addresses: [String: IPv4Address], entries: [StoreEntry]) {
+        guard node == self.node else {
+            throw AddressError(
+                .failedPrecondition,
+                "cannot allocate an address of node \(node) on node \(self.node): call the daemon of node \(node)"
+            )
+        }
+        if !ids.isEmpty { try await waitForSubnet() }
+        return try await turn.withUncancelledLock(0) {
+            try await self.allocateInTurn(ids, changes: changes, alongside: alongside)
+        }
+    }
+
+    private func allocateInTurn(
+        _ ids: [String],
+        changes: [StoreChange],
+        alongside: @escaping @Sendable (Connection) throws -> Void
+    ) async throws -> (addresses: [String: IPv4Address], entries: [StoreEntry]) {
+        var after = pool
+        var addresses: [String: IPv4Address] = [:]
+        var new: [(key: String, value: [UInt8])] = []
+        for id in ids {
+            guard !id.isEmpty else {
+                throw AddressError(.invalidArgument, "id is empty: an address belongs to a container")
+            }
+            guard let had = after.map({ $0.address(of: id) != nil }) else {
+                throw AddressError(.unavailable, "node \(node) has no subnet yet; try again in a moment")
+            }
+            do {
+                let address = try after?.allocate(id)
+                addresses[id] = address
+                if !had, let address { new.append((key(id), Array(address.description.utf8))) }
+            } catch {
+                throw AddressError(
+                    .resourceExhausted,
+                    "node \(node): \(error); delete apps, or configure a larger Subnet"
+                )
+            }
+        }
+        let rows = new
+        let entries = try await store.write(changes) { connection in
+            for row in rows { try Buckets(connection).set(row.key, in: StoreBucket.network, to: row.value) }
+            try alongside(connection)
+        }
+        pool = after
+        return (addresses, entries)
+    }
+
+    /// Keeps the address that a container has on the host, whatever the disk says of the two. An address outside of the subnet is
+    /// ignored, and so is one that contradicts what the host said before.
+    package func keep(_ address: IPv4Address, of id: String, node: String) async throws {
+        guard node == self.node else { return }
+        try await turn.withUncancelledLock(0) { try await self.keepInTurn(address, of: id) }
+    }
+
+    private func keepInTurn(_ address: IPv4Address, of id: String) async throws {
+        guard self.address(of: id, node: node) != address else {
+            confirmed.insert(id)
+            return
+        }
+        let stale = ids(node: node).filter { $0 == id || self.address(of: $0, node: node) == address }
+        guard confirmed.isDisjoint(with: stale) else { return }
+        var after = pool
+        for id in stale { after?.release(id) }
+        do { try after?.reserve(address, for: id) } catch { return }
+        let (removed, key, text) = (stale.map(self.key), self.key(id), Array(address.description.utf8))
+        try await database.write(durability: .lazy) { connection in
+            for key in removed { try Buckets(connection).remove(key, in: StoreBucket.network) }
+            try Buckets(connection).set(key, in: StoreBucket.network, to: text)
+        }
+        confirmed.insert(id)
+        for id in stale { stored[id] = nil }
+        if after == nil { stored[id] = address } else { pool = after }
+    }
+
+    /// The address of a container, or nil.
+    package func address(of id: String, node: String) -> IPv4Address? {
+        guard node == self.node else { return nil }
+        return pool?.address(of: id) ?? stored[id]
+    }
+
+    /// The ids that have addresses.
+    package func ids(node: String) -> [String] {
+        guard node == self.node else { return [] }
+        return pool?.allocations.map(\.id) ?? stored.keys.sorted()
+    }
+
+    /// Frees a container's address; a missing one is fine.
+    package func release(_ id: String, node: String) async throws {
+        try await turn.withUncancelledLock(0) { try await self.releaseInTurn(id, node: node) }
+    }
+
+    private func releaseInTurn(_ id: String, node: String) async throws {
+        guard address(of: id, node: node) != nil else { return }
+        let key = key(id)
+        try await database.write(durability: .lazy) { try Buckets($0).remove(key, in: StoreBucket.network) }
+        confirmed.remove(id)
+        pool?.release(id)
+        stored[id] = nil
+    }
+
+    private func key(_ id: String) -> String { "ips.\(NetworkKeys.encoded(node)).\(id)" }
+}
+
+/// Why a container gets no address.
+struct AddressError: DomainError {
+    var code: ErrorCode
+    var message: String
+}
+
+/// Whose addresses are whose, on this node.
+package final class AddressOwners: Sendable {
+    private let ids = Mutex<[IPv4Address: ContainerID]>([:])
+
+    fileprivate func set(_ allocations: [(id: String, address: IPv4Address)]) {
+        let new = allocations.compactMap { allocation in ContainerID(allocation.id).map { (allocation.address, $0) } }
+        ids.withLock { $0 = Dictionary(new) { first, _ in first } }
+    }
+
+    package var all: [IPv4Address: ContainerID] { ids.withLock { $0 } }
+
+    package func app(at address: IPv4Address) -> String? { ids.withLock { $0[address]?.app } }
+}
