@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# generate-protos.sh: generates the committed Swift code of every .proto file. Needs protoc (Debian: protobuf-compiler, libprotobuf-dev) and
-# protoc-gen-swift (swift build --product protoc-gen-swift in a checkout of swift-protobuf, the version of Package.swift).
+# generate-protos.sh: generates the committed Swift code of every .proto file. Needs protoc (Debian: protobuf-compiler, libprotobuf-dev),
+# python3-protobuf and protoc-gen-swift (swift build --product protoc-gen-swift in a checkout of swift-protobuf, the version of Package.swift).
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -22,6 +22,9 @@ generate() {
 files() { (cd "$1" && find "$2" -name '*.proto' | sort); }
 
 generate Protos Sources/StellarAPI/Generated $(files Protos stellar) $(files Protos google)
+# The method lists and the client's wrappers.
+protoc -I Protos --plugin=protoc-gen-client=scripts/protoc-gen-client.py --client_out=Sources/StellarAPI/Generated \
+    $(files Protos stellar)
 if [ -d Protos/containerd ]; then
     visibility=Package generate Protos Sources/StellarRuntime/Generated $(files Protos containerd)
 fi

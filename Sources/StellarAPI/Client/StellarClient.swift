@@ -19,23 +19,6 @@ public struct StellarClient: Sendable {
         self.options = options
     }
 
-    /// Apps: create, scale, list, restart, delete.
-    public var application: Application { .init(client: self) }
-    /// The nodes of the cluster, their containers and their health.
-    public var cluster: Cluster { .init(client: self) }
-    /// The health of the called node.
-    public var health: Health { .init(client: self) }
-    /// DNS records.
-    public var nameserver: Nameserver { .init(client: self) }
-    /// Subnets, addresses, routes.
-    public var network: Network { .init(client: self) }
-    /// The containers and images of the called node.
-    public var node: Node { .init(client: self) }
-    /// The proxy of the called node.
-    public var proxy: Proxy { .init(client: self) }
-    /// Placement without an app.
-    public var scheduler: Scheduler { .init(client: self) }
-
     /// The versions of the daemon and of its containerd.
     public func version() async throws -> VersionVersionResponse {
         try await call(StellarMethods.Version.version, Google_Protobuf_Empty())
@@ -51,6 +34,14 @@ public struct StellarClient: Sendable {
     /// Makes a call with an empty response.
     func send(_ method: RPCMethod, _ request: some Message) async throws {
         _ = try await rpc.unary(method, request, returning: Google_Protobuf_Empty.self, options: options)
+    }
+
+    /// Makes a call that streams in both directions, until `body` returns.
+    func withCall<Request: Message, Response: Message, Result: Sendable>(
+        _ method: RPCMethod,
+        _ body: (RPCTypedCall<Request, Response>) async throws -> Result
+    ) async throws -> Result {
+        try await rpc.withCall(method, sending: Request.self, returning: Response.self, options: options, body)
     }
 
     /// Makes a server streaming call and passes each message to `body` on arrival.

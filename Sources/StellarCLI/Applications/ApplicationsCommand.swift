@@ -52,7 +52,7 @@ extension Verb {
     }
 
     func showPlan(_ request: ApplicationPlanRequest) async throws {
-        let steps = try await withClient { try await $0.application.plan(request) }
+        let steps = try await withClient { try await $0.application.plan(request).steps }
         switch globals.output {
         case .table: console.writeOut(PlanTable.text(steps))
         case .json: console.print(steps.jsonText)

@@ -1,0 +1,459 @@
+public import StellarPlatform
+import StellarRPC
+public import StellarRPCProtobuf
+import SwiftProtobuf
+
+// Every RPC has a generated method that takes its request and returns its response (Generated/StellarClient+Services.swift).
+// These optional shortcuts build a request from plain values, or unwrap a response.
+
+extension StellarClient.Access {
+    /// Returns the certificate of the cluster's CA, in PEM format.
+    public func authority() async throws -> String { try await authority(.init()).certificate }
+
+    /// Lists the certificates that the cluster has issued.
+    public func credentials() async throws -> [AccessCredential] { try await credentials(.init()).credentials }
+
+    /// Approves a host that is waiting to join. The host's daemon prints the code in its log.
+    public func admit(_ name: String, code: String) async throws {
+        try await admit(.with { ($0.name, $0.code) = (name, code) })
+    }
+
+    /// Opens the join window for this long. Zero closes it.
+    public func changeWindow(length: Duration) async throws {
+        try await changeWindow(.with { $0.length = Google_Protobuf_Duration(clamping: length) })
+    }
+
+    /// Creates a token that admits hosts or, with `login`, grants a login.
+    public func createToken(
+        lifetime: Duration?,
+        uses: Int,
+        login: AccessGrantRequest? = nil
+    ) async throws -> AccessCreateTokenResponse {
+        var request = AccessCreateTokenRequest()
+        if let lifetime { request.lifetime = Google_Protobuf_Duration(clamping: lifetime) }
+        if let login { request.login = login }
+        request.uses = UInt32(clamping: uses)
+        return try await createToken(request)
+    }
+
+    /// Exchanges one use of a token for a login.
+    public func login(token: String) async throws -> AccessGrantResponse { try await login(.with { $0.token = token }) }
+
+    /// Deletes a token.
+    public func revokeToken(_ id: String) async throws { try await revokeToken(.with { $0.id = id }) }
+
+    /// Bans a node, and gives the other nodes new gossip keys.
+    public func removeNode(_ name: String) async throws { try await removeNode(.with { $0.name = name }) }
+
+    /// Revokes the certificates of a user or a program.
+    public func revoke(_ name: String) async throws { try await revoke(.with { $0.name = name }) }
+}
+
+extension StellarClient.Application {
+    /// Receives each step of a command.
+    public typealias Progress = (ApplicationCreateProgress) async throws -> Void
+
+    /// Creates or updates an app, and reports progress.
+    public func create(_ request: ApplicationCreateRequest, progress: Progress) async throws {
+        try await createStream(request, progress)
+    }
+
+    /// Deletes an `app`, `app.service` or `app.service.replica`.
+    public func delete(_ name: String) async throws { try await delete(.with { $0.name = name }) }
+
+    /// Deletes an `app`, `app.service` or `app.service.replica`, and reports progress.
+    public func delete(_ name: String, progress: Progress) async throws {
+        try await deleteStream(.with { $0.name = name }, progress)
+    }
+
+    /// Sets the number of replicas of an `app.service`, or of an `app` that has one service.
+    public func scale(_ name: String, replicas: UInt64, progress: Progress) async throws {
+        try await scaleStream(.with { ($0.name, $0.replicas) = (name, replicas) }, progress)
+    }
+
+    /// Stops all replicas of an `app` or `app.service`.
+    public func stop(_ name: String, progress: Progress) async throws {
+        try await stopStream(.with { $0.name = name }, progress)
+    }
+
+    /// Starts a stopped `app` or `app.service` with its previous number of replicas.
+    public func start(_ name: String, progress: Progress) async throws {
+        try await startStream(.with { $0.name = name }, progress)
+    }
+
+    /// Restarts an `app`, `app.service` or `app.service.replica`.
+    public func restart(_ name: String) async throws { try await restart(.with { $0.name = name }) }
+
+    /// Restarts an `app`, `app.service` or `app.service.replica`, and reports progress.
+    public func restart(_ name: String, progress: Progress) async throws {
+        try await restartStream(.with { $0.name = name }, progress)
+    }
+
+    /// Pauses, resumes or undoes an app's rollout. A pause returns at once; the others return when the rollout ends.
+    public func rollout(_ name: String, _ change: ApplicationRolloutRequest.Change, progress: Progress) async throws {
+        try await rolloutStream(.with { ($0.name, $0.change) = (name, change) }, progress)
+    }
+
+    /// Rolls an app back to a version in its history. An empty `version` means the previous one.
+    public func rollback(_ name: String, to version: String, progress: Progress) async throws {
+        try await rollbackStream(.with { ($0.name, $0.version) = (name, version) }, progress)
+    }
+
+    /// Explains the state of an `app`, `app.service` or `app.service.replica`, in lines of text.
+    public func why(_ name: String) async throws -> [String] { try await why(.with { $0.name = name }).lines }
+
+    /// Lists all apps, sorted by name. Each has one `RuntimeService` per replica.
+    public func list() async throws -> [ApplicationApp] { try await list(.init()).applications }
+
+    /// Returns the app with this exact name.
+    public func get(_ name: String) async throws -> ApplicationApp {
+        try await get(.with { $0.name = name }).application
+    }
+
+    /// Lists an app's versions, newest first.
+    public func history(_ name: String) async throws -> [ApplicationVersion] {
+        try await history(.with { $0.name = name }).versions
+    }
+
+    /// Moves replicas from busy nodes to idle ones, and returns the moves. An empty `name` means all apps.
+    public func rebalance(_ name: String, dryRun: Bool) async throws -> [ApplicationPlanStep] {
+        try await rebalance(.with { ($0.name, $0.dryRun) = (name, dryRun) }).steps
+    }
+}
+
+extension StellarClient.Cluster {
+    /// Lists the containers on all reachable nodes that match any of the containerd filters, or all without filters.
+    public func containers(filters: [String] = []) async throws -> ClusterContainersResponse {
+        try await containers(.with { $0.filters = filters })
+    }
+
+    /// Lists the called node, then its peers.
+    public func nodes() async throws -> [ClusterNode] { try await nodes(.init()).nodes }
+
+    /// Lists all nodes with their health. Less `detail` is cheaper in a large cluster.
+    public func health(_ detail: ClusterHealthRequest.Detail = .all) async throws -> [ClusterNodeHealth] {
+        try await health(.with { $0.detail = detail }).nodes
+    }
+
+    /// Makes all nodes forget a node that is dead or has left, and returns the outcome on each.
+    public func forget(_ node: String) async throws -> [ClusterNodeOutcome] {
+        try await forget(.with { $0.node = node }).nodes
+    }
+
+    /// Lists the peers that the called node tries to join.
+    public func peers() async throws -> [ClusterPeer] { try await peers(.init()).peers }
+
+    /// Returns the estimated round-trip times, with one row per measuring node.
+    public func roundTrips() async throws -> [ClusterRoundTripRow] { try await roundTrips(.init()).rows }
+
+    /// Returns the state of the replicated store on each node.
+    public func status() async throws -> [ClusterNodeStatus] { try await status(.init()).nodes }
+
+    /// Waits until all live nodes have the called node's writes, or until `limit`. Returns an entry per other node.
+    public func converge(within limit: Duration) async throws -> [ClusterConvergence] {
+        try await converge(.with { $0.limit = Google_Protobuf_Duration(clamping: limit) }).nodes
+    }
+
+    /// Sets whether a node accepts replicas. With `.none`, only reports the node's replicas.
+    public func schedule(
+        _ node: String,
+        _ change: ClusterScheduleRequest.Change
+    ) async throws -> ClusterScheduleResponse {
+        try await schedule(.with { ($0.node, $0.change) = (node, change) })
+    }
+}
+
+extension StellarClient.Datastore {
+    /// Creates a bucket, unless it exists.
+    public func createBucket(_ bucket: String) async throws { try await createBucket(.with { $0.bucket = bucket }) }
+
+    /// Sets a key, and creates its bucket if needed. With `sync`, waits a few seconds for all live nodes to have it.
+    public func set(_ bucket: String, _ key: String, _ value: Data, sync: Bool = false) async throws {
+        try await set(.with { ($0.bucket, $0.key, $0.value, $0.sync) = (bucket, key, value, sync) })
+    }
+
+    /// Returns the value of a key, which is empty if the key does not exist. A missing bucket is a `notFound` error.
+    public func get(_ bucket: String, _ key: String) async throws -> Data {
+        try await get(.with { ($0.bucket, $0.key) = (bucket, key) }).data.value
+    }
+
+    /// Lists the keys with a prefix and their values, in byte order.
+    public func search(_ bucket: String, prefix: String = "") async throws -> [DatastoreKeyValue] {
+        try await search(.with { ($0.bucket, $0.prefix) = (bucket, prefix) }).data
+    }
+
+    /// Deletes a key on all nodes, if it exists.
+    public func delete(_ bucket: String, _ key: String, sync: Bool = false) async throws {
+        try await delete(.with { ($0.bucket, $0.key, $0.sync) = (bucket, key, sync) })
+    }
+
+    /// Returns a backup of the whole store.
+    public func backup() async throws -> Data { try await backup(.init()).data }
+
+    /// Restores the store from a backup.
+    public func restore(_ data: Data) async throws { try await restore(.with { $0.data = data }) }
+}
+
+extension StellarClient.Events {
+    /// Receives new messages until the task is cancelled. In `subject`, `*` matches one word and a final `>` the rest.
+    public func subscribe(to subject: String, _ body: (EventsMessage) async throws -> Void) async throws {
+        try await subscribe(.with { $0.subject = subject }, body)
+    }
+}
+
+extension StellarClient.Health {
+    /// Returns the health of the called node.
+    public func health() async throws -> HealthNodeHealth { try await health(.init()).health }
+}
+
+extension StellarClient.Nameserver {
+    /// Returns the records of one name.
+    public func lookup(_ name: String) async throws -> [NameserverRecord] {
+        try await lookup(.with { $0.query = name }).records
+    }
+
+    /// Lists all records, sorted by name.
+    public func list() async throws -> [NameserverRecord] { try await list(.init()).records }
+
+    /// Resolves a name as a container of `app` would, or as the host would if `app` is empty.
+    public func ask(_ name: String, type: String = "A", app: String = "") async throws -> NameserverAskResponse {
+        try await ask(.with { ($0.name, $0.type, $0.app) = (name, type, app) })
+    }
+
+    /// Replaces the records of a name.
+    public func create(_ name: String, _ records: [NameserverRecord]) async throws {
+        try await create(.with { ($0.name, $0.records) = (name, records) })
+    }
+
+    /// Deletes the records with this name and type, if there are any.
+    public func delete(_ name: String, type: NameserverRecordType) async throws {
+        try await delete(.with { ($0.name, $0.type) = (name, type) })
+    }
+}
+
+extension StellarClient.Network {
+    /// Returns a node's subnet in CIDR notation, and claims one if the node has none.
+    public func allocateSubnet(node: String) async throws -> String {
+        try await allocateSubnet(.with { $0.node = node }).subnetCidr
+    }
+
+    /// Returns a node's subnet in CIDR notation, or an empty string.
+    public func subnet(node: String) async throws -> String { try await getSubnet(.with { $0.node = node }).subnetCidr }
+
+    /// Releases a node's subnet.
+    public func deallocateSubnet(_ cidr: String, node: String) async throws {
+        try await deallocateSubnet(.with { ($0.subnetCidr, $0.node) = (cidr, node) })
+    }
+
+    /// Lists the subnets of the cluster's network.
+    public func subnets() async throws -> [NetworkSubnet] { try await subnets(.init()).subnets }
+
+    /// Allocates a container's IPv4 address. The same node and id always get the same address.
+    public func allocateIP(id: String, subnet: String, node: String) async throws -> String {
+        try await allocateIP(.with { ($0.id, $0.subnetCidr, $0.node) = (id, subnet, node) }).ip
+    }
+
+    /// Returns a container's IPv4 address, or an empty string.
+    public func ip(id: String, node: String) async throws -> String {
+        try await getIP(.with { ($0.id, $0.node) = (id, node) }).ip
+    }
+
+    /// Releases a container's address.
+    public func releaseIP(id: String, node: String) async throws {
+        try await releaseIP(.with { ($0.id, $0.node) = (id, node) })
+    }
+
+    /// Adds or replaces the route to a subnet.
+    public func addRoute(_ cidr: String, target: String) async throws {
+        try await addRoute(.with { ($0.cidr, $0.target) = (cidr, target) })
+    }
+
+    /// Removes the route to a subnet.
+    public func deleteRoute(_ cidr: String) async throws { try await deleteRoute(.with { $0.cidr = cidr }) }
+
+    /// Lists the published ports of all apps.
+    public func ports() async throws -> [NetworkServicePort] { try await ports(.init()).ports }
+
+    /// Lists all routes.
+    public func routes() async throws -> [NetworkRoute] { try await routes(.init()).routes }
+}
+
+extension StellarClient.Node {
+    /// Lists the called node's containers that match any of the containerd filters, or all without filters.
+    public func containers(filters: [String] = []) async throws -> [RuntimeContainer] {
+        try await containers(.with { $0.filters = filters }).containers
+    }
+
+    /// Returns the container with this id.
+    public func container(_ id: String) async throws -> RuntimeContainer {
+        try await container(.with { $0.id = id }).container
+    }
+
+    /// Lists the called node's images.
+    public func images() async throws -> [RuntimeImage] { try await images(.init()).images }
+
+    /// Stops a container, and deletes it with its files and addresses.
+    public func deleteContainer(_ id: String) async throws { try await deleteContainer(.with { $0.id = id }) }
+
+    /// Restarts a container.
+    public func restartContainer(_ id: String) async throws { try await restartContainer(.with { $0.id = id }) }
+
+    /// Pulls and unpacks an image. An empty `snapshotter` means the daemon's default.
+    public func pullImage(
+        _ reference: String,
+        snapshotter: String = "",
+        progress: (RuntimePullProgress) async throws -> Void
+    ) async throws {
+        try await pullImage(.with { ($0.image, $0.snapshotter) = (reference, snapshotter) }, progress)
+    }
+
+    /// Removes an image's name. containerd deletes the content when nothing else uses it.
+    public func deleteImage(_ reference: String) async throws { try await deleteImage(.with { $0.id = reference }) }
+}
+
+extension StellarClient.PeerNode {
+    package func images() async throws -> [RuntimeImage] { try await images(.init()).images }
+    package func keys() async throws -> [PeerNodeKeysResponse.Key] { try await keys(.init()).keys }
+    package func roundTrips() async throws -> [ClusterRoundTrip] { try await roundTrips(.init()).roundTrips }
+    package func storeStatus() async throws -> ClusterStoreStatus { try await storeStatus(.init()).store }
+    package func quarantine() async throws -> [ClusterQuarantined] { try await quarantine(.init()).writes }
+    package func waitingHosts() async throws -> [AccessWaitingHost] { try await waitingHosts(.init()).hosts }
+    package func usage() async throws -> [ReplicaUsage] { try await usage(.init()).replicas }
+    package func forget(_ node: String) async throws { try await forget(.with { $0.node = node }) }
+
+    package func health(_ detail: ClusterHealthRequest.Detail) async throws -> HealthNodeHealth {
+        try await health(.with { $0.detail = detail }).health
+    }
+
+    package func containers(filters: [String]) async throws -> [RuntimeContainer] {
+        try await containers(.with { $0.filters = filters }).containers
+    }
+
+    package func volumeSizes(_ ids: [String]) async throws -> [String: UInt64] {
+        try await volumeSizes(.with { $0.ids = ids }).sizes
+    }
+
+    package func takeVolume(
+        _ id: String,
+        from node: String,
+        _ progress: (VolumeCopyResponse) async throws -> Void
+    ) async throws {
+        try await takeVolume(.with { ($0.id, $0.from) = (id, node) }, progress)
+    }
+
+    /// Reads a volume as a tar archive. No container starts with the volume until the call ends.
+    package func packVolume(
+        _ id: String,
+        _ body: (RPCResponses<VolumeBackupResponse>) async throws -> Void
+    ) async throws {
+        let request = PeerNodePackVolumeRequest.with { $0.id = id }
+        try await client.rpc.serverStreaming(StellarMethods.PeerNode.packVolume, request, options: client.options, body)
+    }
+}
+
+extension StellarClient.Proxy {
+    /// Gives all nodes a certificate chain and private key for a host. A nil `pem` deletes the certificate.
+    public func setCertificate(_ pem: String?, for host: String) async throws {
+        var request = ProxySetCertificateRequest()
+        request.host = host
+        if let pem { request.pem = pem }
+        try await setCertificate(request)
+    }
+
+    /// Lists the hosts with their replicas. The node connects to each replica.
+    public func backends() async throws -> [ProxyBackend] { try await backends(.init()).backends }
+
+    /// Returns Caddy's configuration as JSON.
+    public func configuration() async throws -> String { try await config().json }
+
+    /// Lists the certificates of the hosts that use HTTPS.
+    public func certificates() async throws -> [ProxyCertificate] { try await certificates(.init()).certificates }
+
+    /// Returns whether the proxy is running, and the hosts that it serves.
+    ///
+    /// With `app`, waits up to five seconds for the proxy to apply that app, and reports only the problems that affect it.
+    public func status(app: String = "") async throws -> ProxyStatusResponse {
+        try await status(.with { $0.app = app })
+    }
+}
+
+extension StellarClient.Replicas {
+    /// Returns the current resource usage of the named replicas, or of all replicas.
+    public func usage(of names: [String] = []) async throws -> ReplicaUsageResponse {
+        try await usage(.with { $0.names = names })
+    }
+
+    /// Runs a command in a replica until `body` returns. The last response has the exit status.
+    public func exec<Result: Sendable>(
+        _ start: ReplicaExecStart,
+        _ body: (RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws -> Result
+    ) async throws -> Result {
+        try await exec { call in
+            try await call.send(.with { $0.start = start })
+            return try await body(call)
+        }
+    }
+
+    /// Connects to a port of a replica until `body` returns.
+    public func forward<Result: Sendable>(
+        _ start: ReplicaForwardStart,
+        _ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result
+    ) async throws -> Result {
+        try await forward { call in
+            try await call.send(.with { $0.start = start })
+            return try await body(call)
+        }
+    }
+}
+
+extension StellarClient.Scheduler {
+    /// Returns a node for each replica. A node can occur several times.
+    public func schedule(_ service: RuntimeService, on nodes: [ClusterNode]) async throws -> [ClusterNode] {
+        try await schedule(.with { ($0.service, $0.availableNodes) = (service, nodes) }).nodes
+    }
+}
+
+// A volume's id is `app.service.replica.volume`. An empty `node` means the node of its replica.
+extension StellarClient.Volumes {
+    /// Lists the volumes of all nodes.
+    public func list() async throws -> VolumeListResponse { try await list(.init()) }
+
+    /// Creates an empty volume. Its replica will run on that node.
+    public func create(_ id: String, on node: String = "") async throws {
+        try await create(.with { ($0.id, $0.node) = (id, node) })
+    }
+
+    /// Deletes a volume and its data. Fails while a replica uses the volume.
+    public func delete(_ id: String, on node: String = "") async throws {
+        try await delete(.with { ($0.id, $0.node) = (id, node) })
+    }
+
+    /// Reads a volume as a tar archive. The archive is complete only if the last response has its digest.
+    public func backup<Result: Sendable>(
+        _ id: String,
+        on node: String = "",
+        _ body: (RPCResponses<VolumeBackupResponse>) async throws -> Result
+    ) async throws -> Result {
+        let request = VolumeBackupRequest.with { ($0.id, $0.node) = (id, node) }
+        return try await client.rpc.serverStreaming(
+            StellarMethods.Volumes.backup,
+            request,
+            options: client.options,
+            body
+        )
+    }
+
+    /// Replaces a volume's content, and returns its node. `body` sends a tar archive, then its digest, which may be empty.
+    public func restore(
+        _ id: String,
+        on node: String = "",
+        _ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Void
+    ) async throws -> String {
+        try await restore { call in
+            try await call.send(.with { $0.start = .with { ($0.id, $0.node) = (id, node) } })
+            try await body(call)
+            call.finishSending()
+            return try await call.response().node
+        }
+    }
+}
