@@ -107,10 +107,15 @@ let package = Package(
             [
                 "StellarAPI", "StellarCore", "StellarGossip", "StellarLogs", "StellarNet", "StellarRPC",
                 "StellarRPCProtobuf", "StellarRuntime", "StellarSimulation", "StellarStorage", "StellarStore",
-                "StellarAgent", "StellarState", "StellarSystem", lifecycle, logging, protobuf, signals,
+                "StellarAgent", "StellarOrchestrator", "StellarState", "StellarSystem", lifecycle, logging, protobuf,
+                signals,
             ] + nio
         ),
         // Runs this node's replicas.
+        library(
+            "StellarOrchestrator",
+            ["StellarCore", "StellarState", "StellarStorage", "StellarStore", "StellarSystem", logging]
+        ),
         library(
             "StellarAgent",
             ["StellarCore", "StellarState", "StellarStorage", "StellarStore", "StellarSystem", logging]
@@ -204,7 +209,7 @@ let package = Package(
             "SimulationTests",
             [
                 "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip", "StellarRPC", "StellarSimulation",
-                "StellarAgent", "StellarState", "StellarStorage",
+                "StellarAgent", "StellarOrchestrator", "StellarState", "StellarStorage",
                 "StellarStore", "StellarSystem", "StellarTestKit", "gossip-sim", logging,
             ]
         ),
@@ -214,7 +219,7 @@ let package = Package(
             [
                 "StellarDaemon", "StellarTestKit", "StellarStorage", "StellarStore", "StellarAPI", "StellarCore",
                 "StellarGossip", "StellarLogs", "StellarNet", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime",
-                "StellarAgent", "StellarState", "StellarSystem",
+                "StellarAgent", "StellarOrchestrator", "StellarState", "StellarSystem",
                 logging,
                 protobuf,
             ]

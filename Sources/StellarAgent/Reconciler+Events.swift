@@ -28,35 +28,4 @@ extension Reconciler {
         case .waiting, .creating, .starting, .removed: nil
         }
     }
-
-    /// This node wrote what should run of an app.
-    ///
-    /// - Parameter isTurn: no person said so.
-    package func report(_ name: String, from previous: DesiredApp?, to desired: DesiredApp?, isTurn: Bool) {
-        guard let desired else { return events.add(name, "delete") }
-        if !isTurn { events.add(name, desired.commandText) }
-        for (id, node) in desired.assignment.entries {
-            guard let from = previous?.assignment[id], from != node else { continue }
-            let reason =
-                switch desired.moves[id]?.reason {
-                case .lost: ", as \(from) is lost"
-                case .drained: ", as \(from) is to be emptied"
-                case .rebalanced: ", as \(from) has more to do"
-                case .requested: ", with its volumes"
-                case nil: ""
-                }
-            events.add("\(id)", "goes from \(from) to \(node)\(reason)")
-        }
-        guard let before = previous?.rollout, before != desired.rollout else { return }
-        if desired.rollbackReason != previous?.rollbackReason, !desired.rollbackReason.isEmpty {
-            events.add(name, "goes back to the version before: \(desired.rollbackReason)")
-        } else if desired.rollout == nil {
-            events.add(name, "all replicas have the new version")
-        } else if let rollout = desired.rollout, rollout.state != before.state {
-            events.add(
-                name,
-                "the rollout is \(rollout.state.rawValue)\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")"
-            )
-        }
-    }
 }

@@ -1,74 +1,11 @@
 import Logging
 import StellarCore
-package import StellarState
+import StellarState
 import StellarStorage
 import StellarStore
 
-/// What should run: records of this node's commands, and of others.
+/// Follows the desired state of apps. The agent never writes it.
 extension Reconciler {
-    /// Writes what should run of an app; nil: nothing. From here on it should be so, whatever happens to this process.
-    ///
-    /// The record, the addresses that its slots get here and the journal are one transaction. Nothing of the host is
-    /// touched: ``reconcile(_:_:_:)`` follows.
-    ///
-    /// - Returns: the record as it was written; nil where something else came after `basis`, and nothing was written.
-    package func commit(_ name: String, _ desired: DesiredApp?, after basis: AppVersion?) async throws -> AppRecord? {
-        book.current.versions[name] == basis ? try await commit(name, desired) : nil
-    }
-
-    /// The same, whatever the newest record is.
-    package func commit(_ name: String, _ desired: DesiredApp?) async throws -> AppRecord {
-        var desired = desired
-        desired?.requester = Requester.current.name
-        let previous = book.current.apps[name]
-        let history = AppHistory.abandoned(previous, for: desired, store) + AppHistory.changes(name, desired, store)
-        let entry = try await write(name, desired, [StoreChange(StoreBucket.apps, name, desired?.encoded)] + history)
-        return applied(desired, after: previous, AppRecord(command: entry))
-    }
-
-    /// Writes the next turn of a rollout. It gives way to every later command, wherever that was given.
-    ///
-    /// - Returns: the record as it is now; nil where something else came after `basis`, and nothing was written.
-    package func commit(turn desired: DesiredApp, after basis: AppVersion) async throws -> AppRecord? {
-        let name = desired.app.name
-        guard let record = store.record(of: name), record.version == basis, book.current.versions[name] == basis else {
-            return nil
-        }
-        let key = AppRecord.turnKey(name, of: basis.command)
-        var changes = [StoreChange(key, desired.encoded)]
-        let previous = book.current.apps[name]
-        if let previous, previous.rollbackReason.isEmpty, !desired.rollbackReason.isEmpty {
-            changes += AppHistory.failed(previous, desired.rollbackReason, store)
-        }
-        let turn = try await write(name, desired, changes)
-        return applied(desired, after: previous, AppRecord(command: record.command, turn: turn))
-    }
-
-    /// - Parameter previous: from before the write. By now, the feed of the store may have given the book the new record.
-    private func applied(_ desired: DesiredApp?, after previous: DesiredApp?, _ record: AppRecord) -> AppRecord {
-        book.apply(desired, writtenAs: record)
-        report(record.app, from: previous, to: desired, isTurn: record.turn != nil)
-        apply(record.app)
-        return record
-    }
-
-    /// - Returns: the first of the changes, as it was written.
-    private func write(_ name: String, _ desired: DesiredApp?, _ changes: [StoreChange]) async throws -> StoreEntry {
-        let slots = SlotChanges(from: book.current.apps[name], to: desired, on: node.id)
-        let (operations, ids) = (slots.operations, slots.made.filter(\.service.network).map(\.id.description))
-        let written: [StoreEntry]
-        if ids.isEmpty {
-            written = try await store.write(changes) { try SlotJournal.begin(operations, $0) }
-        } else {
-            written = try await addresses.allocate(ids, node: node.id, changes: changes) {
-                try SlotJournal.begin(operations, $0)
-            }.entries
-        }
-        guard let entry = written.first else { throw Cause(.internalError, "the record of \(name) was not written") }
-        journaled(operations)
-        return entry
-    }
-
     /// The disk has these operations.
     func journaled(_ operations: [ContainerID: SlotOperation]) {
         for (id, operation) in operations {

@@ -171,10 +171,8 @@ package actor Reconciler {
     }
 
     private func pass() async {
-        book.check()
         // The other nodes drop what a node reported while it was away for months.
         statusSignal.yield()
-        queue.submit { [weak self] in await self?.removePastTurns() }
         await runner.files.removeOldLogs()
         do {
             if isRecovered { reconcile(try await runner.runtime.containers()) } else { try await recover() }

@@ -6,6 +6,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// The digests of an app's images: found out once by the node that takes a command, and the same on all nodes.
@@ -84,7 +85,7 @@ import Testing
                 #expect(log.words.isEmpty == (isInRegistry || policy != nil))
             } catch let error as AppError {
                 #expect(push == nil && error.code == .notFound && error.message.contains(Self.image), "\(error)")
-                #expect(try nodes["n1"].store.notices(of: ["n1"], nodes["n1"].reconciler.book.current).isEmpty)
+                #expect(try nodes["n1"].store.pendingCommands(on: ["n1"], nodes["n1"].reconciler.book.current).isEmpty)
             }
         }
     }
@@ -111,7 +112,7 @@ import Testing
             try await apps.scale("demo.worker", to: 1) { _ in }
             #expect(try images(nodes) == first)
             app.services[0].replicas = 2
-            try await apps.change(keepingImages: app) { _ in }
+            try await apps.commands.run(.update(app)) { _ in }
             #expect(try images(nodes) == first && nodes.running.values.joined().count == 3)
         }
     }

@@ -8,6 +8,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 @Suite(.timeLimit(.minutes(10)))
@@ -41,7 +42,7 @@ struct AppsOnManyNodesTests {
             try await nodes["n1"].apps.create(app) { _ in }
             #expect(nodes.running == ["n1": ["demo.web.0"]])
             // A node that has not received the app.
-            try await nodes["n3"].apps.restart("demo.web.0") { _ in }
+            try await nodes["n3"].apps.restarts.restart("demo.web.0") { _ in }
             try await nodes["n2"].apps.scale("demo", to: 3) { _ in }
             #expect(nodes.running == spread)
             try await nodes["n3"].apps.delete("demo.web.2") { _ in }
@@ -231,7 +232,7 @@ struct AppsOnManyNodesTests {
             }
             for pair in [("n1", "n2"), ("n2", "n3"), ("n1", "n3")] { try await nodes.exchange(pair.0, pair.1) }
             let record = try #require(try nodes["n3"].store.value(StoreBucket.apps, "demo"))
-            let winner = try DesiredApp(encoded: record.value ?? [])
+            let winner = try DesiredApp(decoding: record.value ?? [])
             #expect(outcomes[record.origin == "n1" ? 0 : 1] == nil)
             let wanted = Dictionary(grouping: winner.assignment.entries, by: \.node).mapValues {
                 $0.map(\.slot.description)
@@ -270,7 +271,7 @@ struct AppsOnManyNodesTests {
             for pair in [("n1", "n2"), ("n1", "n3")] { try await nodes.exchange(pair.0, pair.1) }
             try await eventually("all nodes match the record") { () -> Bool? in
                 let record = try nodes["n2"].store.value(StoreBucket.apps, "demo")
-                let wanted = try record.map { try DesiredApp(encoded: $0.value ?? []).assignment.entries } ?? []
+                let wanted = try record.map { try DesiredApp(decoding: $0.value ?? []).assignment.entries } ?? []
                 let expected = Dictionary(grouping: wanted, by: \.node).mapValues { $0.map(\.slot.description) }
                 return nodes.running == expected ? true : nil
             }
@@ -320,7 +321,7 @@ struct AppsOnManyNodesTests {
             let nextYear = StoreStamp(milliseconds: entry.stamp.milliseconds + 370 * 86_400_000, counter: 0)
             try await node.store.take([StoreEntry(entry.key, entry.value, stamp: nextYear, origin: "n9")])
             try await eventually("it has the later record") {
-                node.reconciler.book.current.versions["demo"]?.origin == "n9" ? true : nil
+                node.reconciler.book.current.versions["demo"]?.command.origin == "n9" ? true : nil
             }
             let lines = try await node.view.why("demo")
             #expect(lines.contains { $0.contains("1 year from now") }, "\(lines)")
@@ -378,7 +379,7 @@ struct AppsOnManyNodesTests {
             nodes.takeDown("n2")
             let before = try ["n1", "n3"].map { try nodes[$0].host.state.withLock { $0.lastPID } }
             let log = ProgressLog()
-            try await nodes["n1"].apps.restart("demo.web", log.report)
+            try await nodes["n1"].apps.restarts.restart("demo.web", log.report)
             #expect(try zip(["n1", "n3"], before).allSatisfy { try nodes[$0].host.state.withLock { $0.lastPID } > $1 })
             #expect(log.words.count == 1)
             #expect(log.words.allSatisfy { $0.hasPrefix("demo.web.1: ") && $0.contains("n2 is dead") }, "\(log.words)")
@@ -386,7 +387,7 @@ struct AppsOnManyNodesTests {
     }
 
     @Test func replicasTakeTurnsToRestart() async throws {
-        let turns = AppCoordinator.turns((0..<5).compactMap { ContainerID("demo.web.\($0)") })
+        let turns = ReplicaRestarter.batches(of: (0..<5).compactMap { ContainerID("demo.web.\($0)") })
         #expect(turns.map { $0.map(\.replica).sorted() } == [[0, 1], [2, 3], [4]])
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
@@ -394,7 +395,7 @@ struct AppsOnManyNodesTests {
             let before = try ["n1", "n3"].map { try nodes[$0].host.state.withLock { $0.lastPID } }
             let log = ProgressLog()
             let error = await #expect(throws: AppError.self) {
-                try await nodes["n1"].apps.restart("demo.web", log.report)
+                try await nodes["n1"].apps.restarts.restart("demo.web", log.report)
             }
             #expect(error?.message.hasPrefix("demo.web.1: ") == true, "\(error?.message ?? "")")
             let after = try ["n1", "n3"].map { try nodes[$0].host.state.withLock { $0.lastPID } }
@@ -419,7 +420,7 @@ struct AppsOnManyNodesTests {
             try nodes["n1"].host.state.withLock { $0.unhealthy = ["web"] }
             let log = ProgressLog()
             let error = await #expect(throws: AppError.self) {
-                try await nodes["n1"].apps.restart("demo.web", log.report)
+                try await nodes["n1"].apps.restarts.restart("demo.web", log.report)
             }
             #expect(error?.message.contains("demo.web.0: it is not healthy") == true, "\(error?.message ?? "")")
             #expect(log.words.last?.hasPrefix("demo.web.2: not restarted, because of demo.web.0: ") == true)

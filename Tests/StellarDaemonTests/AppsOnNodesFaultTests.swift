@@ -8,6 +8,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Conflicts and faults of commands: concurrent commands about one app, nodes that die in the middle, repeated and late
@@ -125,7 +126,7 @@ struct AppsOnNodesFaultTests {
             }
             try await nodes.exchangeAll()
             let record = try #require(try nodes["n3"].store.entry(StoreBucket.apps, "demo"))
-            let winner = try record.value.map { try DesiredApp(encoded: $0) }
+            let winner = try record.value.map { try DesiredApp(decoding: $0) }
             let wanted = Dictionary(grouping: winner?.assignment.entries ?? [], by: \.node).mapValues {
                 $0.map(\.slot.description)
             }
@@ -176,7 +177,7 @@ struct AppsOnNodesFaultTests {
                 try await nodes["n1"].reconciler.recover()
                 try await nodes.exchangeAll()
                 let record = try nodes["n2"].store.value(StoreBucket.apps, "demo")
-                let desired = try record.map { try DesiredApp(encoded: $0.value ?? []) }
+                let desired = try record.map { try DesiredApp(decoding: $0.value ?? []) }
                 let entries = desired?.assignment.entries ?? []
                 // An acknowledged command holds.
                 if outcome == nil { #expect(entries.count == ["create": 3, "scale": 6][command] ?? 0) }
@@ -201,9 +202,9 @@ struct AppsOnNodesFaultTests {
     @Test func repeatedAndLateAppliesHaveNoEffect() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
-            let old = try #require(try nodes["n1"].store.record(of: "demo"))
+            let old = try #require(try nodes["n1"].store.records(of: "demo"))
             try await nodes["n1"].apps.create(changed("n1")) { _ in }
-            let new = try #require(try nodes["n1"].store.record(of: "demo"))
+            let new = try #require(try nodes["n1"].store.records(of: "demo"))
             let n2 = try nodes["n2"]
             let pid = n2.host.pid("demo.web.1")
             let local = LocalNode(reconciler: n2.reconciler)
@@ -212,11 +213,11 @@ struct AppsOnNodesFaultTests {
             for outcome in try await [again, once] {
                 #expect(outcome.superseded == nil && outcome.failures.isEmpty)
                 // Also what an earlier pass reported: the node that took the command may not have it yet.
-                #expect(outcome.facts.contains { $0.key.key.contains("demo.web.1") && $0.value != nil })
+                #expect(outcome.statuses.contains { $0.key.key.contains("demo.web.1") && $0.value != nil })
             }
             let late = try await local.apply(old, .requested) { _ in }
-            #expect(late.superseded == new.version)
-            #expect(n2.host.pid("demo.web.1") == pid && n2.store.record(of: "demo") == new)
+            #expect(late.superseded == new.version.command)
+            #expect(n2.host.pid("demo.web.1") == pid && n2.store.records(of: "demo") == new)
             // It does not bring back a deleted app either.
             try await nodes["n3"].apps.delete("demo") { _ in }
             #expect(try await local.apply(new, .requested) { _ in }.superseded?.origin == "n3")

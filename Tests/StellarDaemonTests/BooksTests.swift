@@ -163,7 +163,7 @@ struct BooksTests {
         #expect(ReplicaStatus(Array(text.utf8)) == fact)
         let later = Array(text.replacing("running", with: "hibernating").utf8)
         let unknown = try #require(ReplicaStatus(later))
-        #expect(unknown.state == .unknown("hibernating") && unknown.words == "hibernating")
+        #expect(unknown.state == .unknown("hibernating") && unknown.summary == "hibernating")
         #expect(unknown.encoded == later)
     }
 }

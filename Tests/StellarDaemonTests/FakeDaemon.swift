@@ -6,19 +6,32 @@ import StellarTestKit
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// The daemon's handling of apps, on a fake host and a real database, without API and gossip.
 struct FakeDaemon: Sendable {
     var store: ReplicatedStore
     var reconciler: Reconciler
-    var apps: AppCoordinator
+    var apps: Orchestrator
     var view: AppsView
     var addresses: IPAllocator
     var directory: ServiceDirectory
     /// The events of containerd.
     var signals: AsyncStream<RuntimeSignal>.Continuation
     private var events: AsyncStream<RuntimeSignal>
+
+    private struct Environment: OrchestratorEnvironment {
+        var remote: @Sendable (NodeView) -> any AppNode
+        var members: @Sendable () async -> [NodeView]
+        let proxyPorts: [UInt16] = []
+
+        func nodes() async -> [NodeView] { await members() }
+        func agent(of node: NodeView) -> any AppNode { remote(node) }
+        func isCutOff() -> Bool { false }
+        func checkProxySettings(of app: App) {}
+        func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) -> PortConflict? { nil }
+    }
 
     /// Makes a daemon, which does nothing by itself before ``run()``.
     ///
@@ -59,13 +72,13 @@ struct FakeDaemon: Sendable {
             logger: logger
         )
         try await reconciler.load()
-        apps = AppCoordinator(reconciler: reconciler, remote: remote, nodes: nodes, logger: logger)
+        apps = Orchestrator(agent: reconciler, environment: Environment(remote: remote, members: nodes), logger: logger)
         view = AppsView(reconciler: reconciler, nodes: nodes)
         (events, signals) = AsyncStream.makeStream(of: RuntimeSignal.self)
     }
 
     func run() async {
-        async let resumed: Void = apps.resume()
+        async let resumed: Void = apps.run()
         async let reported: Void = reconciler.reportStatus()
         await reconciler.run(events: events)
         _ = await (resumed, reported)

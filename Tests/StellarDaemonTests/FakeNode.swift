@@ -63,17 +63,25 @@ struct FakeNode: Sendable {
 struct NoNode: AppNode {
     struct Called: Error {}
 
-    func newest(_ app: String, than known: AppVersion?) async -> AppRecord? { nil }
+    func responds() -> Bool { true }
+
+    func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? { nil }
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage { throw Called() }
 
-    func prepare(_ images: [Slot], _ progress: @escaping Progress) async throws -> AppOutcome { throw Called() }
+    func prepare(_ images: [Slot], _ progress: @escaping ProgressHandler) async throws -> AppOutcome { throw Called() }
 
-    func apply(_ record: AppRecord, _ occasion: Occasion, _ progress: @escaping Progress) async throws -> AppOutcome {
+    func apply(
+        _ record: AppRecords,
+        _ occasion: Occasion,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppOutcome {
         throw Called()
     }
 
-    func restart(_ ids: [ContainerID], _ progress: @escaping Progress) async throws -> AppOutcome { throw Called() }
+    func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
+        throw Called()
+    }
 }
 
 extension App {

@@ -8,6 +8,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Several nodes in one process: real stores on real databases, real reconcilers and coordinators on fake hosts. They
@@ -21,7 +22,7 @@ final class FakeNodes: Sendable {
 
         var store: ReplicatedStore { daemon.store }
         var reconciler: Reconciler { daemon.reconciler }
-        var apps: AppCoordinator { daemon.apps }
+        var apps: Orchestrator { daemon.apps }
         var view: AppsView { daemon.view }
         var directory: ServiceDirectory { daemon.directory }
 
@@ -167,7 +168,9 @@ final class FakeNodes: Sendable {
     /// Exchanges all writes between two nodes, as the store does.
     func exchange(_ one: String, _ other: String) async throws {
         let (one, other) = (try self[one], try self[other])
-        let buckets = [StoreBucket.apps, StoreBucket.rollouts, StoreBucket.history, StoreBucket.nodes]
+        let buckets = [
+            StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements, StoreBucket.history, StoreBucket.nodes,
+        ]
         try await other.store.take(one.store.everything.filter { buckets.contains($0.key.bucket) })
         try await one.store.take(other.store.everything.filter { buckets.contains($0.key.bucket) })
     }
@@ -236,27 +239,29 @@ final class FakeNodes: Sendable {
         unowned let nodes: FakeNodes
         let name: String
 
-        func newest(_ app: String, than known: AppVersion?) async -> AppRecord? {
-            try? nodes.local(name).newest(app, than: known)
+        func responds() -> Bool { true }
+
+        func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? {
+            try? nodes.local(name).records(of: app, newerThan: known)
         }
 
         func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
             try await nodes.reach("resolve", name).resolve(image, policy)
         }
 
-        func prepare(_ images: [Slot], _ progress: @escaping Progress) async throws -> AppOutcome {
+        func prepare(_ images: [Slot], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
             try await called("prepare") { try await $0.prepare(images, progress) }
         }
 
         func apply(
-            _ record: AppRecord,
+            _ record: AppRecords,
             _ occasion: Occasion,
-            _ progress: @escaping Progress
+            _ progress: @escaping ProgressHandler
         ) async throws -> AppOutcome {
             try await called("apply") { try await $0.apply(record, occasion, progress) }
         }
 
-        func restart(_ ids: [ContainerID], _ progress: @escaping Progress) async throws -> AppOutcome {
+        func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
             try await called("restart") { try await $0.restart(ids, progress) }
         }
 

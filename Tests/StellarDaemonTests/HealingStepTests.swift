@@ -2,6 +2,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// The rules of healing, without nodes: the next step for an app, or none.
@@ -20,7 +21,7 @@ struct HealingStepTests {
 
     private func step(
         _ app: DesiredApp,
-        _ places: [String: Healing.Place],
+        _ places: [String: ReschedulePlanner.NodeCondition],
         room: Int = 8,
         works: Set<String> = [],
         gone: Set<String> = []
@@ -29,18 +30,25 @@ struct HealingStepTests {
             ["a", "b", "c"].filter { places[$0]?.absence == nil && places[$0]?.schedule == nil },
             ["a", "b", "c"].filter { places[$0]?.absence != nil || places[$0]?.schedule != nil }
         )
-        var healing = Healing(
-            places: places,
+        var planner = ReschedulePlanner(
+            nodes: places,
             input: PlacementInput(nodes: live.map { Node(id: $0) }, unavailable: away.map { Node(id: $0) }),
-            works: { works.contains($1) },
-            isGone: { gone.contains($1) },
+            replica: { _, node in
+                (works.contains(node) ? .ready : ReschedulePlanner.ReplicaCondition()).union(
+                    gone.contains(node) ? .gone : []
+                )
+            },
+            copyingNodes: Set(live),
             now: 1000,
-            room: room
+            budget: room,
+            leader: ""
         )
-        return healing.next(app)
+        return planner.plan(app)
     }
 
-    private func away(_ seconds: Int) -> Healing.Place { Healing.Place(absence: .seconds(seconds)) }
+    private func away(_ seconds: Int) -> ReschedulePlanner.NodeCondition {
+        ReschedulePlanner.NodeCondition(absence: .seconds(seconds))
+    }
 
     @Test func aNodeIsLostAfterItsTimeAndNotBefore() {
         #expect(step(app(), [:]) == app())
@@ -50,23 +58,24 @@ struct HealingStepTests {
         // Nothing moves twice for one failure.
         #expect(step(moved, ["c": away(31)]) == moved)
         // A daemon that stopped in order may be an upgrade.
-        #expect(step(app(), ["c": Healing.Place(absence: .seconds(59), hasLeft: true)]) == app())
-        #expect(step(app(), ["c": Healing.Place(absence: .seconds(60), hasLeft: true)]) != app())
+        #expect(step(app(), ["c": ReschedulePlanner.NodeCondition(absence: .seconds(59), hasLeft: true)]) == app())
+        #expect(step(app(), ["c": ReschedulePlanner.NodeCondition(absence: .seconds(60), hasLeft: true)]) != app())
         #expect(step(app { $0.lostAfter = .zero }, ["c": away(86_400)]).moves.isEmpty)
     }
 
     @Test func aNodeThatIsBackGetsItsReplicaWhenThatWorksThere() {
         let moved = step(app(), ["c": away(30)])
-        let justBack = Healing.Place(presence: .seconds(4))
+        let justBack = ReschedulePlanner.NodeCondition(presence: .seconds(4))
         #expect(step(moved, ["c": justBack], works: ["c"]) == moved)
-        let back = Healing.Place(presence: Healing.returnDelay)
+        let back = ReschedulePlanner.NodeCondition(presence: ReschedulePlanner.returnDelay)
         #expect(step(moved, ["c": back]) == moved)
         #expect(step(moved, ["c": back], works: ["c"]) == app())
         // It does not work there for long, or the node is to be emptied: the replica stays where it is.
         for place in [
-            Healing.Place(presence: Healing.returnLimit), Healing.Place(presence: .seconds(9), schedule: .draining),
+            ReschedulePlanner.NodeCondition(presence: ReschedulePlanner.returnLimit),
+            ReschedulePlanner.NodeCondition(presence: .seconds(9), schedule: .draining),
         ] {
-            let steady = Healing.Place(presence: Healing.returnLimit)
+            let steady = ReschedulePlanner.NodeCondition(presence: ReschedulePlanner.returnLimit)
             let kept = step(moved, ["a": steady, "b": steady, "c": place])
             #expect(kept.moves.isEmpty && kept.assignment == moved.assignment)
         }
@@ -74,21 +83,27 @@ struct HealingStepTests {
 
     @Test func whatRunsOnceMovesOnlyWhereMostNodesAre() {
         let once = app { $0.runsOnce = true }
-        let here = Healing.Place()
+        let here = ReschedulePlanner.NodeCondition()
         let moved = step(once, ["a": here, "b": here, "c": away(30)])
         // It stays there when its node is back: otherwise both would run it for a moment.
         #expect(moved.assignment[Self.ids[2]] != "c" && moved.ids(on: "c").isEmpty)
-        let back = step(moved, ["c": Healing.Place(presence: Healing.returnDelay)], works: ["c"])
+        let back = step(
+            moved,
+            ["c": ReschedulePlanner.NodeCondition(presence: ReschedulePlanner.returnDelay)],
+            works: ["c"]
+        )
         #expect(back.assignment == moved.assignment && back.moves.isEmpty)
         // It can move on while its former node is still lost.
         let host = moved.assignment[Self.ids[2]] ?? ""
         var parallel = moved
         parallel.app.services[0].update.maxParallel = 2
         #expect(
-            step(parallel, ["c": away(60), host: Healing.Place(schedule: .draining)]).moves[Self.ids[2]]?.from == host
+            step(parallel, ["c": away(60), host: ReschedulePlanner.NodeCondition(schedule: .draining)]).moves[
+                Self.ids[2]
+            ]?.from == host
         )
         #expect(step(once, ["a": here, "b": away(30), "c": away(30)]) == once)
-        let drained = step(once, ["a": here, "b": here, "c": Healing.Place(schedule: .draining)])
+        let drained = step(once, ["a": here, "b": here, "c": ReschedulePlanner.NodeCondition(schedule: .draining)])
         #expect(drained.moves[Self.ids[2]]?.runsOn == .neither)
     }
 
@@ -101,7 +116,7 @@ struct HealingStepTests {
     }
 
     @Test func aDrainedNodeKeepsItsReplicaUntilTheNewOneWorks() throws {
-        let draining = ["b": Healing.Place(schedule: .draining)]
+        let draining = ["b": ReschedulePlanner.NodeCondition(schedule: .draining)]
         let moving = step(app { $0.update.maxParallel = 1 }, draining)
         let target = try #require(moving.assignment[Self.ids[1]])
         #expect(target != "b" && moving.ids(on: "b") == [Self.ids[1]] && moving.ids(on: target).contains(Self.ids[1]))
@@ -121,8 +136,8 @@ struct HealingStepTests {
         let data = Mount(type: "bind", source: "/srv", destination: "/data")
         let app = app { $0.mounts = [data] }
         #expect(step(app, ["c": away(600)]) == app)
-        #expect(step(app, ["c": Healing.Place(schedule: .draining)]) == app)
-        let forgotten = Healing.Place(absence: .seconds(600), isForgotten: true)
+        #expect(step(app, ["c": ReschedulePlanner.NodeCondition(schedule: .draining)]) == app)
+        let forgotten = ReschedulePlanner.NodeCondition(absence: .seconds(600), isForgotten: true)
         #expect(step(app, ["c": forgotten]).assignment.slots(on: "c").isEmpty)
     }
 
@@ -150,10 +165,10 @@ struct HealingStepTests {
     @Test func theNextReplicaStopsWhenTheOneBeforeWorksOnItsNewNode() throws {
         var crowded = app { ($0.update.order, $0.update.maxParallel) = (.stopFirst, 1) }
         for id in Self.ids { crowded.assignment[id] = "b" }
-        let draining = ["b": Healing.Place(schedule: .draining)]
+        let draining = ["b": ReschedulePlanner.NodeCondition(schedule: .draining)]
         let starting = step(step(crowded, draining), draining, gone: ["b"])
         #expect(starting.ids(on: "b").count == 2 && step(starting, draining, gone: ["b"]) == starting)
-        #expect(try DesiredApp(encoded: starting.encoded).moves == starting.moves)
+        #expect(try DesiredApp(decoding: starting.encoded).moves == starting.moves)
         #expect(step(starting, draining, works: ["a", "c"]).ids(on: "b").count == 1)
     }
 
@@ -169,25 +184,25 @@ struct HealingStepTests {
                 )
             )
         }
-        let never = { (_: ContainerID, _: String) in false }
-        var healing = Healing(
-            places: [:],
+        var planner = ReschedulePlanner(
+            nodes: [:],
             input: PlacementInput(nodes: nodes),
-            works: never,
-            isGone: never,
+            replica: { _, _ in [] },
+            copyingNodes: [],
             now: 0,
-            room: 8
+            budget: 8,
+            leader: ""
         )
-        #expect(healing.next(global).nodes(of: "web") == ["a", "b", "c", "new"])
+        #expect(planner.plan(global).nodes(of: "web") == ["a", "b", "c", "new"])
     }
 
     @Test func aReplacementThatWorksStaysIfTheServiceSaysSo() throws {
         let original = app { $0.onReturn = .keepReplacement }
         let moved = step(original, ["c": away(30)])
         #expect(
-            try DesiredApp(encoded: moved.encoded).moves == moved.moves && moved.moves[Self.ids[2]]?.failedSince == 970
+            try DesiredApp(decoding: moved.encoded).moves == moved.moves && moved.moves[Self.ids[2]]?.failedSince == 970
         )
-        let back = ["c": Healing.Place(presence: Healing.returnDelay)]
+        let back = ["c": ReschedulePlanner.NodeCondition(presence: ReschedulePlanner.returnDelay)]
         let kept = step(moved, back, works: ["a", "b", "c"])
         #expect(kept.assignment == moved.assignment && kept.ids(on: "c").isEmpty && step(kept, back).moves.isEmpty)
         #expect(step(moved, back, works: ["c"]) == original)

@@ -7,6 +7,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Replicas that leave lost nodes and those that are to be emptied, on several nodes with real stores, coordinators and reconcilers.
@@ -110,7 +111,7 @@ struct HealingTests {
     @Test func aDrainedNodeIsEmptiedWithoutAGap() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app(6)) { _ in }
-            try await nodes["n1"].apps.setSchedule(of: "n2", .draining)
+            try await nodes["n1"].apps.maintenance.setSchedule(of: "n2", .draining)
             var fewest = 6
             try await eventually("it is empty") {
                 fewest = min(fewest, live(nodes).count)
@@ -119,15 +120,15 @@ struct HealingTests {
             #expect(fewest == 6 && live(nodes).count == 6)
             try await eventually("the moves are over") { try desired(nodes).moves.isEmpty ? true : nil }
             try await eventually("the other nodes see that") {
-                try await nodes["n3"].apps.scheduledReplicas(of: "n2").isEmpty ? true : nil
+                try await nodes["n3"].apps.maintenance.replicas(on: "n2").isEmpty ? true : nil
             }
             // It gets nothing until people say so.
             try await nodes["n3"].apps.scale("demo", to: 8) { _ in }
             #expect(nodes.running["n2"] == nil)
-            try await nodes["n3"].apps.setSchedule(of: "n2", nil)
-            let moved = try await nodes["n3"].apps.rebalance("", isDryRun: true)
+            try await nodes["n3"].apps.maintenance.setSchedule(of: "n2", nil)
+            let moved = try await nodes["n3"].apps.maintenance.rebalance("", isDryRun: true)
             #expect(!moved.isEmpty && moved.allSatisfy { $0.to == "n2" } && nodes.running["n2"] == nil)
-            _ = try await nodes["n3"].apps.rebalance("demo", isDryRun: false)
+            _ = try await nodes["n3"].apps.maintenance.rebalance("demo", isDryRun: false)
             try await eventually("it has its share") {
                 nodes.running["n2"]?.count == moved.count && nodes.running.values.reduce(0) { $0 + $1.count } == 8
                     ? true : nil
@@ -153,7 +154,7 @@ struct HealingTests {
     @Test func aServiceThatStopsFirstNeverRunsTwice() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app(1) { $0.update.order = .stopFirst }) { _ in }
-            try await nodes["n2"].apps.setSchedule(of: "n1", .draining)
+            try await nodes["n2"].apps.maintenance.setSchedule(of: "n1", .draining)
             var most = 0
             try await eventually("it has moved") {
                 most = max(most, nodes.running.values.reduce(0) { $0 + $1.count })
@@ -177,7 +178,10 @@ struct HealingTests {
             #expect(error?.message.contains("one replica on each node") == true)
             // The second step of a scale that began before the create.
             let (record, input) = (try desired(nodes), PlacementInput(nodes: [Node(id: "n1")]))
-            #expect(throws: AppError.self) { try AppCoordinator.scale(record, "web", to: 5, input: input) }
+            let inputs = AppCommand.Inputs(digests: [:], placement: input, now: 0, isRestricted: false)
+            #expect(throws: AppError.self) {
+                try AppCommand.scale("demo.web", replicas: 5).apply(to: record, with: inputs)
+            }
         }
     }
 

@@ -5,6 +5,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// A person moves a replica with its volumes, on several nodes with real stores, coordinators and reconcilers.
@@ -32,7 +33,7 @@ struct MovingTests {
 
     @Test func itStopsWhileItsDataIsCopied() async throws {
         try await with { nodes in
-            let from = try await nodes["n2"].apps.move(id, to: "n3") { _ in
+            let from = try await nodes["n2"].apps.volumeMover.move(id, to: "n3") { _ in
             } copy: { _ in
                 #expect(nodes.running.values.joined().isEmpty)
             }
@@ -44,7 +45,7 @@ struct MovingTests {
     @Test func aFailedCopyLeavesItWhereItWas() async throws {
         try await with { nodes in
             await #expect(throws: AppError.self) {
-                try await nodes["n2"].apps.move(id, to: "n3") { _ in
+                try await nodes["n2"].apps.volumeMover.move(id, to: "n3") { _ in
                 } copy: { _ in
                     throw AppError(.resourceExhausted, "the disk is full")
                 }
@@ -57,7 +58,7 @@ struct MovingTests {
     @Test func aTargetThatIsLostAfterTheCopyChangesNothing() async throws {
         try await with { nodes in
             await #expect(throws: AppError.self) {
-                try await nodes["n2"].apps.move(id, to: "n3") { _ in
+                try await nodes["n2"].apps.volumeMover.move(id, to: "n3") { _ in
                 } copy: { _ in
                     nodes.takeDown("n3")
                 }
@@ -71,7 +72,7 @@ struct MovingTests {
         try await with { nodes in
             let (copying, never) = (AsyncStream.makeStream(of: Void.self), AsyncStream.makeStream(of: Void.self))
             let move = Task {
-                try await nodes["n2"].apps.move(id, to: "n3") { _ in
+                try await nodes["n2"].apps.volumeMover.move(id, to: "n3") { _ in
                 } copy: { _ in
                     copying.continuation.yield()
                     for await _ in never.stream {}
@@ -107,15 +108,15 @@ struct MovingTests {
         try await with { nodes in
             for target in ["n1", "nowhere"] {
                 await #expect(throws: AppError.self) {
-                    try await nodes["n2"].apps.move(id, to: target) { _ in
+                    try await nodes["n2"].apps.volumeMover.move(id, to: target) { _ in
                     } copy: { _ in
                     }
                 }
             }
             #expect(nodes.running == ["n1": ["demo.db.0"]])
-            try await nodes["n1"].apps.stop("demo") { _ in }
+            try await nodes["n1"].apps.commands.run(.stop("demo")) { _ in }
             let error = await #expect(throws: AppError.self) {
-                try await nodes["n1"].apps.move(id, to: "n3") { _ in
+                try await nodes["n1"].apps.volumeMover.move(id, to: "n3") { _ in
                 } copy: { _ in
                 }
             }
@@ -132,7 +133,7 @@ struct MovingTests {
             let before = nodes.running
             let target = try #require(before.first { $0.value == ["demo.db.1"] }?.key)
             let error = await #expect(throws: AppError.self) {
-                try await nodes["n1"].apps.move(id, to: target) { _ in
+                try await nodes["n1"].apps.volumeMover.move(id, to: target) { _ in
                 } copy: { _ in
                 }
             }
@@ -141,11 +142,11 @@ struct MovingTests {
     }
 
     /// The caller goes away.
-    @Test(arguments: AppCoordinator.MoveStep.allCases)
-    func aMoveThatIsBrokenOffAtAnyStepLeavesItWhereItWas(step: AppCoordinator.MoveStep) async throws {
+    @Test(arguments: VolumeMover.Step.allCases)
+    func aMoveThatIsBrokenOffAtAnyStepLeavesItWhereItWas(step: VolumeMover.Step) async throws {
         try await with { nodes in
             await #expect(throws: AppError.self) {
-                try await nodes["n2"].apps.move(id, to: "n3") { next in
+                try await nodes["n2"].apps.volumeMover.move(id, to: "n3") { next in
                     if next == step { throw CancellationError() }
                 } copy: { _ in
                 }
@@ -158,10 +159,10 @@ struct MovingTests {
 
     @Test(arguments: ["n1", "n2"]) func aSecondMoveAtTheSameTimeIsRefused(at node: String) async throws {
         try await with { nodes in
-            _ = try await nodes["n2"].apps.move(id, to: "n3") { _ in
+            _ = try await nodes["n2"].apps.volumeMover.move(id, to: "n3") { _ in
             } copy: { _ in
                 let error = await #expect(throws: AppError.self) {
-                    try await nodes[node].apps.move(id, to: "n2") { _ in
+                    try await nodes[node].apps.volumeMover.move(id, to: "n2") { _ in
                     } copy: { _ in
                     }
                 }

@@ -7,6 +7,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Commands that have not written their record yet, because they pull images: all nodes know them and can end them.
@@ -25,7 +26,7 @@ import Testing
         async let outcome = failure(command)
         try await eventually("the others know of it") {
             try await nodes.exchangeAll()
-            return try nodes["n3"].store.notices(of: ["n1"], AppCache()).isEmpty ? nil : true
+            return try nodes["n3"].store.pendingCommands(on: ["n1"], AppCache()).isEmpty ? nil : true
         }
         try await body()
         return await outcome
@@ -111,17 +112,18 @@ import Testing
             async let outcome = failure { try await one.apps.create(app) { _ in } }
             try await eventually("the others know of the earlier one") {
                 try await nodes.exchangeAll()
-                return other.store.notices(of: ["n1"], AppCache()).isEmpty ? nil : true
+                return other.store.pendingCommands(on: ["n1"], AppCache()).isEmpty ? nil : true
             }
-            var later = DesiredApp(app: app, assignment: Assignment(), createdAt: 1)
-            later.command = AppCoordinator.createCommand
+            let later = PendingCommand.Record(command: .deploy(app))
             try await other.store.write([StoreChange(NodeStatusKeys.commandKey("n3", "demo"), later.encoded)])
             try await nodes.exchangeAll()
             hasImages.withLock { $0 = true }
             let error = await outcome as? AppError
             // n3 goes on with what it finds there: that may already be done.
-            let words = ["a later create of demo on n3", "a later command (create) changed demo on n3"]
-            #expect(words.contains { error?.message.contains($0) ?? false }, "\(String(describing: error))")
+            #expect(
+                error?.message.contains("superseded by a newer command (create) for demo from n3") == true,
+                "\(String(describing: error))"
+            )
         }
     }
 
@@ -133,7 +135,7 @@ import Testing
             }
             try await eventually("it runs") { nodes.running.values.joined().count == 3 ? true : nil }
             try await eventually("nothing is under way") {
-                try nodes["n1"].store.notices(of: ["n1"], AppCache()).isEmpty ? true : nil
+                try nodes["n1"].store.pendingCommands(on: ["n1"], AppCache()).isEmpty ? true : nil
             }
         }
     }
@@ -144,10 +146,10 @@ import Testing
                 try await nodes["n1"].apps.create(app) { _ in }
                 try await nodes["n1"].apps.delete("demo") { _ in }
             }
-            let desired = DesiredApp(app: app, assignment: Assignment(), createdAt: 1)
+            let pending = PendingCommand.Record(command: .deploy(app))
             let stamp = StoreStamp(rawValue: 1 << 40)
             let key = NodeStatusKeys.commandKey("n1", "demo")
-            try await nodes["n1"].store.take([StoreEntry(key, desired.encoded, stamp: stamp, origin: "n1")])
+            try await nodes["n1"].store.take([StoreEntry(key, pending.encoded, stamp: stamp, origin: "n1")])
             // It goes on with one that no other command came after.
             try await eventually("the command has its outcome") {
                 let isKnown = try nodes["n1"].store.value(key.bucket, key.key) != nil
@@ -161,11 +163,10 @@ import Testing
             let one = try nodes["n1"]
             try await one.apps.create(app) { _ in }
             let images = try one.apps.book.current.desired("demo").images
-            try await one.apps.stop("demo") { _ in }
+            try await one.apps.commands.run(.stop("demo")) { _ in }
             one.host.state.withLock { $0.pushes[app.services[0].image] = 1 }
             let command: @Sendable () async throws -> Void = {
-                if verb == "start" { return try await one.apps.start("demo") { _ in } }
-                try await one.apps.scale("demo", to: 3) { _ in }
+                try await one.apps.commands.run(verb == "start" ? .start("demo") : .scale("demo", replicas: 3)) { _ in }
             }
             _ = try await whilePulling(nodes, command) {
                 try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }

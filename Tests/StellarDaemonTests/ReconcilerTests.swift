@@ -9,6 +9,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarNet
+@testable import StellarOrchestrator
 @testable import StellarState
 
 @Suite(.timeLimit(.minutes(10)))
@@ -165,7 +166,7 @@ struct ReconcilerTests {
                 }
                 #expect(node.host.pid("demo.job.0") == first)
                 #expect(await daemon.reconciler.statuses[try #require(ContainerID("demo.job.0"))]?.state == .stopped)
-                try await daemon.apps.restart("demo.job") { _ in }
+                try await daemon.apps.restarts.restart("demo.job") { _ in }
                 #expect(node.host.pid("demo.job.0") != first)
             }
         }
@@ -187,7 +188,7 @@ struct ReconcilerTests {
                 let status = await daemon.reconciler.statuses[try #require(ContainerID("demo.job.0"))]
                 #expect(status?.state == .restarting && status?.reason == "it ended with status 3")
                 // A requested start does not wait.
-                #expect(await failure { try await daemon.apps.restart("demo.job") { _ in } } != nil)
+                #expect(await failure { try await daemon.apps.restarts.restart("demo.job") { _ in } } != nil)
                 #expect(node.host.pid("demo.job.0") != first)
             }
         }
@@ -220,7 +221,9 @@ struct ReconcilerTests {
                 desired.app = changed
                 // As a command does: otherwise the reconciler would bring the record about by itself.
                 try await daemon.reconciler.holding("demo") { [desired] in
-                    _ = try await daemon.reconciler.commit("demo", desired)
+                    try await daemon.store.write([StoreChange(StoreBucket.apps, "demo", desired.encoded)])
+                    daemon.reconciler.book.refresh("demo")
+                    await daemon.reconciler.apply("demo")
                     let states = await daemon.reconciler.statuses.mapValues(\.state)
                     #expect(
                         states.filter { $0.value == .waiting }.keys.map(\.description).sorted() == [
@@ -240,7 +243,7 @@ struct ReconcilerTests {
                 try await daemon.apps.create(app) { _ in }
                 node.host.setFault(.before(0))
                 let error = await #expect(throws: AppError.self) {
-                    try await daemon.apps.restart("demo.db") { _ in }
+                    try await daemon.apps.restarts.restart("demo.db") { _ in }
                 }
                 #expect(error?.message.contains("fault before stop") == true)
                 node.host.setFault(.none)
@@ -254,30 +257,6 @@ struct ReconcilerTests {
     }
 
     /// The feed of the store may give a command's own record to the book before the command does.
-    @Test func aRecordThatArrivedBeforeItsCommandIsApplied() async throws {
-        try await FakeNode.with { node in
-            try await node.run { daemon in
-                // No app file may have this value, so the record cannot be decoded.
-                let policy = RestartPolicy(delay: .milliseconds(1), maxDelay: .milliseconds(1))
-                var desired = DesiredApp(
-                    app: .sample("demo", [.sample("web", restart: policy)]),
-                    assignment: Assignment(),
-                    createdAt: 1
-                )
-                let id = ContainerID(app: "demo", service: "web", replica: 0)
-                desired.assignment[id] = FakeNode.id
-                let written = try await daemon.store.write([StoreChange(StoreBucket.apps, "demo", desired.encoded)])
-                let entry = try #require(written.first)
-                daemon.reconciler.book.apply(entry)
-                await daemon.reconciler.apply("demo")
-                #expect(await daemon.reconciler.slots.isEmpty)
-                daemon.reconciler.book.apply(desired, writtenAs: AppRecord(command: entry))
-                await daemon.reconciler.apply("demo")
-                #expect(await daemon.reconciler.slots.map(\.id) == [id])
-            }
-        }
-    }
-
     @Test func endedProcessIsStartedAgainInTheSameContainer() async throws {
         try await FakeNode.with { node in
             let policy = RestartPolicy(delay: .milliseconds(1), maxDelay: .milliseconds(1))
@@ -379,7 +358,9 @@ struct ReconcilerTests {
             try await node.run { daemon in
                 try await daemon.apps.create(app) { _ in }
                 let delete = await #expect(throws: AppError.self) { try await daemon.apps.delete(name) { _ in } }
-                let restart = await #expect(throws: AppError.self) { try await daemon.apps.restart(name) { _ in } }
+                let restart = await #expect(throws: AppError.self) {
+                    try await daemon.apps.restarts.restart(name) { _ in }
+                }
                 #expect(delete?.code == .notFound && restart?.code == .notFound)
                 #expect(node.host.running == ids)
             }
@@ -391,7 +372,7 @@ struct ReconcilerTests {
             try await node.run { daemon in
                 try await daemon.apps.create(app) { _ in }
                 let before = ids.map(node.host.pid)
-                try await daemon.apps.restart("demo.web") { _ in }
+                try await daemon.apps.restarts.restart("demo.web") { _ in }
                 #expect(node.host.pid("demo.db.0") == before[0])
                 #expect(node.host.pid("demo.web.0") != before[1])
                 #expect(node.host.running == ids)
@@ -425,7 +406,7 @@ struct ReconcilerTests {
             try await node.run { daemon in
                 async let created = failure { try await daemon.apps.create(big) { _ in } }
                 try await eventually("the create waits for its images") {
-                    daemon.apps.pulls.isRunning("demo") ? true : nil
+                    daemon.apps.commands.pending.pulls.isRunning("demo") ? true : nil
                 }
                 try await daemon.apps.delete("demo") { _ in }
                 let error = await created as? AppError
@@ -567,7 +548,9 @@ struct ReconcilerTests {
                 let app = try await daemon.view.application("demo")
                 #expect(app.services.isEmpty && app.definition.services.map(\.replicas) == [0])
                 #expect(try await daemon.view.why("demo").first?.contains("demo.web has 0 replicas") == true)
-                let error = await #expect(throws: AppError.self) { try await daemon.apps.restart("demo") { _ in } }
+                let error = await #expect(throws: AppError.self) {
+                    try await daemon.apps.restarts.restart("demo") { _ in }
+                }
                 #expect(error?.code == .failedPrecondition)
                 // What inspect shows creates the same again.
                 try await daemon.apps.create(App(request: app.definition)) { _ in }

@@ -2,6 +2,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// The turns of a rollout, without any node.
@@ -28,11 +29,19 @@ import Testing
         var turns: [[String]] = []
         while state.rollout != nil {
             try #require(turns.count < 100)
-            state = try state.next(input)
+            state = try state.nextBatch(input)
             let former = state.rollout?.services ?? [:]
             turns.append(state.assignment.entries.map { "\($0.slot.replica)\(former[$0.slot] == nil ? " new" : "")" })
         }
         return turns
+    }
+
+    private func firstBatch(of app: App, from previous: DesiredApp, _ input: PlacementInput) throws -> DesiredApp {
+        let inputs = AppCommand.Inputs(digests: [:], placement: input, now: 1, isRestricted: false)
+        return try #require(try AppCommand.deploy(app).apply(to: previous, with: inputs)).firstBatch(
+            from: previous,
+            input
+        )
     }
 
     @Test func aNewReplicaComesFirstAndThenTheOthersAreReplacedWhereTheyAre() throws {
@@ -66,7 +75,7 @@ import Testing
         let before = try desired(app(replicas, "v1"))
         var state = try desired(new, keeping: before.assignment).rollout(from: before)
         while state.rollout != nil {
-            let next = try state.next(PlacementInput(nodes: nodes))
+            let next = try state.nextBatch(PlacementInput(nodes: nodes))
             let (now, then) = (state.placed, next.placed)
             let kept = state.assignment.entries.count {
                 now.service(of: $0.slot) == then.service(of: $0.slot) && then.assignment[$0.slot] != nil
@@ -105,17 +114,17 @@ import Testing
     @Test func aRollbackRemovesWhatFailedFirst() throws {
         let before = try desired(app(3, "v1"))
         let input = PlacementInput(nodes: nodes)
-        let first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before).next(input)
+        let first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before).nextBatch(input)
         let bad = try #require(first.assignment.entries.last?.slot)
         let back = try first.rollback(input, broken: [bad], because: "it fails")
         #expect(back.app == before.app && back.assignment == before.assignment && back.rollout == nil)
         #expect(back.rollbackReason == "it fails")
         // In the middle, too, and when a later command came in between.
-        let second = try first.next(input)
+        let second = try first.nextBatch(input)
         let third = try desired(app(3, "v3"), keeping: second.assignment).rollout(from: second)
         #expect(third.rollout?.former.first?.app == before.app && third.rollout?.former.count == 2)
-        var again = try third.next(input).rollback(input, broken: [], because: "it fails")
-        for _ in 0..<20 where again.rollout != nil { again = try again.next(input) }
+        var again = try third.nextBatch(input).rollback(input, broken: [], because: "it fails")
+        for _ in 0..<20 where again.rollout != nil { again = try again.nextBatch(input) }
         #expect(again.app == before.app && again.rollout == nil && again.assignment.count == 3)
     }
 
@@ -123,8 +132,8 @@ import Testing
     @Test func formerReplicasThatAreNowhereEndTheRollout() throws {
         var state = try desired(app(2, "v2"))
         let lost = ContainerID(app: "shop", service: "web", replica: 9)
-        state.rollout = Rollout(former: [Rollout.Form(app: app(2, "v1"), images: [:], slots: [lost])])
-        #expect(try state.next(PlacementInput(nodes: nodes)).rollout == nil)
+        state.rollout = Rollout(former: [Rollout.OldRevision(app: app(2, "v1"), images: [:], slots: [lost])])
+        #expect(try state.nextBatch(PlacementInput(nodes: nodes)).rollout == nil)
     }
 
     @Test func appsThatAreTooLargeForTwoFormsInARecordChangeAtOnce() throws {
@@ -132,24 +141,24 @@ import Testing
             app(3, version) { $0.process.env = (0..<150).map { "V\($0)=" + String(repeating: "x", count: 4000) } }
         }
         let (before, input) = (try desired(large("v1")), PlacementInput(nodes: nodes))
-        #expect(try AppCoordinator.changed(to: large("v2"), from: before, [:], input, 1).rollout == nil)
-        #expect(try AppCoordinator.changed(to: app(3, "v2"), from: before, [:], input, 1).rollout != nil)
+        #expect(try firstBatch(of: large("v2"), from: before, input).rollout == nil)
+        #expect(try firstBatch(of: app(3, "v2"), from: before, input).rollout != nil)
     }
 
     @Test func theRecordOfARolloutKeepsEverything() throws {
         let before = try desired(app(3, "v1"))
         var first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before)
-            .next(PlacementInput(nodes: nodes)).paused(because: "why not")
+            .nextBatch(PlacementInput(nodes: nodes)).paused(because: "why not")
         first.images = ["docker.io/library/v2:latest": "sha256:" + String(repeating: "a", count: 64)]
         first.rollbackReason = "it fails"
-        #expect(try DesiredApp(encoded: first.encoded) == first)
+        #expect(try DesiredApp(decoding: first.encoded) == first)
     }
 
     @Test func replicasOfCordonedNodesChangeInTurnsToo() throws {
         let before = try desired(app(3, "v1"))
         var input = PlacementInput(nodes: [Node(id: "n4")], unavailable: nodes)
         input.cordoned = Set(nodes.map(\.id))
-        let first = try AppCoordinator.changed(to: app(3, "v2"), from: before, [:], input, 1)
+        let first = try firstBatch(of: app(3, "v2"), from: before, input)
         #expect(first.rollout?.slots.count == 3 && first.assignment.entries.count == 4)
     }
 
@@ -158,7 +167,7 @@ import Testing
         let (old, new) = (app(1, "v1"), app(1, "v2"))
         var (before, input) = (try desired(old), PlacementInput(nodes: nodes))
         (before.imagesWithVolumes, input.imagesWithVolumes) = ([old.services[0].image], [new.services[0].image])
-        let first = try AppCoordinator.changed(to: new, from: before, [:], input, 1)
+        let first = try firstBatch(of: new, from: before, input)
         let back = try first.rollback(PlacementInput(nodes: nodes), broken: [], because: "it failed")
         #expect(back.app == old && back.assignment == before.assignment)
     }
@@ -180,30 +189,34 @@ import Testing
 
     @Test func anOldReplicaDoesNotGiveWayToANewOneWhoseNodeDied() throws {
         let before = try desired(app(1, "v1"))
-        let first = try AppCoordinator.changed(to: app(1, "v2"), from: before, [:], PlacementInput(nodes: nodes), 1)
+        let first = try firstBatch(of: app(1, "v2"), from: before, PlacementInput(nodes: nodes))
         let dead = try #require(first.assignment.entries.last?.node)
-        let next = try first.next(PlacementInput(nodes: nodes.filter { $0.id != dead }, unavailable: [Node(id: dead)]))
+        let next = try first.nextBatch(
+            PlacementInput(nodes: nodes.filter { $0.id != dead }, unavailable: [Node(id: dead)])
+        )
         #expect(next.rollout?.slots.count == 1 && next.assignment.entries.count == 2 && next.ids(on: dead).isEmpty)
         // Where no node takes another replica, the old one changes where it is.
         var full = PlacementInput(nodes: [], unavailable: nodes)
         full.cordoned = Set(nodes.map(\.id)).subtracting([dead])
-        #expect(try first.next(full).assignment == before.assignment)
+        #expect(try first.nextBatch(full).assignment == before.assignment)
     }
 
     @Test func aReplicaThatGetsHealthyAndThenFailsClosesTheGate() {
         let service = app(1, "v2") { $0.update.progressDeadline = .seconds(60) }.services[0]
         let (id, start) = (ContainerID(app: "shop", service: "web", replica: 0), ContinuousClock.now)
         var replica = RolloutGate.Replica(id: id, node: "n1", service: service, specification: .init(of: service))
-        replica.fact = ReplicaStatus(SlotStatus(state: .running), endpoints: [])
-        replica.fact?.healthReason = "status 503"
+        replica.status = ReplicaStatus(SlotStatus(state: .running), endpoints: [])
+        replica.status?.healthReason = "status 503"
         var gate = RolloutGate(now: start)
         let steps: [(Health, RolloutGate.Verdict)] = [
             (.starting, .wait([id])), (.healthy, .passed), (.unhealthy, .failed(id, "it is unhealthy: status 503")),
         ]
         for (health, verdict) in steps {
-            replica.fact?.health = .known(health)
+            replica.status?.health = .known(health)
             #expect(gate.verdict([replica], now: start) == verdict)
         }
-        #expect(gate.words(replica, now: start + .seconds(23)).hasSuffix("40s left; not healthy yet: status 503"))
+        #expect(
+            gate.waitMessage(for: replica, now: start + .seconds(23)).hasSuffix("40s left; not healthy yet: status 503")
+        )
     }
 }

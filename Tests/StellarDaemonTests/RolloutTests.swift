@@ -6,6 +6,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Rollouts on several nodes: real stores, coordinators and reconcilers on fake hosts.
@@ -150,7 +151,7 @@ struct RolloutTests {
             }
             try await eventually("both versions run") { try versions(nodes) == ["1", "2"] ? true : nil }
             try await nodes["n3"].apps.create(app("3")) { _ in }
-            #expect(await second.contains("a later command (create) changed demo on n3"))
+            #expect(await second.contains("superseded by a newer command (create) for demo from n3"))
             #expect(try versions(nodes) == ["3"] && count(nodes) == 3)
         }
     }

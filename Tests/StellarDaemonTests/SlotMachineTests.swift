@@ -4,6 +4,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarState
 
 /// Every state of a slot's machine with every event: the next state and the effects.
 @Suite struct SlotMachineTests {

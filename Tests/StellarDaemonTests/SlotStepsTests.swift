@@ -233,7 +233,7 @@ import Testing
         var assignment = Assignment()
         assignment[ContainerID(app: "demo", service: "web", replica: 1)] = "node.with.dots"
         let desired = DesiredApp(app: app, assignment: assignment, createdAt: 1_700_000_000)
-        #expect(try DesiredApp(encoded: desired.encoded) == desired)
-        #expect(throws: (any Error).self) { try DesiredApp(encoded: Array("{}".utf8)) }
+        #expect(try DesiredApp(decoding: desired.encoded) == desired)
+        #expect(throws: (any Error).self) { try DesiredApp(decoding: Array("{}".utf8)) }
     }
 }

@@ -3,6 +3,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Apps that people stop and start again.
@@ -23,18 +24,18 @@ import Testing
             let (one, other) = (try nodes["n1"], try nodes["n2"])
             try await one.apps.create(app) { _ in }
             let before = nodes.running
-            try await one.apps.stop("demo") { _ in }
+            try await one.apps.commands.run(.stop("demo")) { _ in }
             #expect(nodes.running.isEmpty)
-            #expect(await code { try await one.apps.stop("demo") { _ in } } == .failedPrecondition)
+            #expect(await code { try await one.apps.commands.run(.stop("demo")) { _ in } } == .failedPrecondition)
             try await nodes.exchangeAll()
             #expect(await other.view.applications().first?.services.isEmpty == true)
-            try await other.apps.start("demo.web") { _ in }
+            try await other.apps.commands.run(.start("demo.web")) { _ in }
             #expect(nodes.running.values.joined().count == 3)
-            try await other.apps.start("demo") { _ in }
+            try await other.apps.commands.run(.start("demo")) { _ in }
             #expect(nodes.running.values.joined().sorted() == before.values.joined().sorted())
-            #expect(await code { try await other.apps.start("demo") { _ in } } == .failedPrecondition)
-            #expect(await code { try await other.apps.stop("demo.web.1") { _ in } } == .invalidArgument)
-            #expect(await code { try await other.apps.stop("demo.api") { _ in } } == .notFound)
+            #expect(await code { try await other.apps.commands.run(.start("demo")) { _ in } } == .failedPrecondition)
+            #expect(await code { try await other.apps.commands.run(.stop("demo.web.1")) { _ in } } == .invalidArgument)
+            #expect(await code { try await other.apps.commands.run(.stop("demo.api")) { _ in } } == .notFound)
         }
     }
 
@@ -44,10 +45,11 @@ import Testing
             let apps = try nodes["n1"].apps
             try await apps.create(.sample("demo", [.sample("web")])) { _ in }
             try await apps.scale("demo", to: 3) { _ in }
-            try await apps.stop("demo") { _ in }
-            let (app, notes) = await apps.keepingScale(of: .sample("demo", [.sample("web")]), ["web"])
-            #expect(app.services[0].replicas == 3 && notes.count == 1)
-            try await apps.create(app) { _ in }
+            try await apps.commands.run(.stop("demo")) { _ in }
+            let deploy = AppCommand.deploy(.sample("demo", [.sample("web")]), keepingScaleOf: ["web"])
+            let stopped = await apps.commands.latest("demo")
+            #expect(deploy.spec(given: stopped)?.services[0].replicas == 3 && deploy.notes(given: stopped).count == 1)
+            try await apps.commands.run(deploy) { _ in }
             #expect(nodes.running.values.joined().count == 3)
             #expect(try apps.book.current.desired("demo").scaled == ["web"])
         }
@@ -59,9 +61,9 @@ import Testing
             var changed = app
             changed.services[0].process.env = ["A=1"]
             for form in [app, changed] { try await apps.create(form) { _ in } }
-            try await apps.stop("demo") { _ in }
+            try await apps.commands.run(.stop("demo")) { _ in }
             try await apps.rollback("demo", to: "") { _ in }
-            try await apps.start("demo") { _ in }
+            try await apps.commands.run(.start("demo")) { _ in }
             #expect(nodes.running.values.joined().count == 4)
         }
     }

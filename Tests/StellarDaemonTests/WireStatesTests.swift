@@ -3,6 +3,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Clients know all states that the daemon sends as strings.
@@ -11,6 +12,6 @@ struct WireStatesTests {
         #expect(SlotState.allCases.allSatisfy { ReplicaState(rawValue: $0.rawValue) != nil })
         #expect(PullStep.State.allCases.allSatisfy { PullState(rawValue: $0.rawValue) != nil })
         #expect(NodeView.Status.allCases.allSatisfy { NodeStatus(rawValue: $0.rawValue) != nil })
-        #expect(AppCoordinator.MoveStep.allCases.allSatisfy { VolumeStep(rawValue: $0.rawValue) != nil })
+        #expect(VolumeMover.Step.allCases.allSatisfy { VolumeStep(rawValue: $0.rawValue) != nil })
     }
 }

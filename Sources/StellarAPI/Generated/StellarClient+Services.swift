@@ -568,7 +568,7 @@ extension StellarClient {
     package struct PeerApps: Sendable {
         let client: StellarClient
 
-        /// The record of an app, where it is newer than what the caller has. Changes nothing.
+        /// An app's records, unless the caller already has them. Changes nothing.
         package func newest(_ request: PeerAppNewestRequest) async throws -> PeerAppNewestResponse {
             try await client.call(StellarMethods.PeerApps.newest, request)
         }

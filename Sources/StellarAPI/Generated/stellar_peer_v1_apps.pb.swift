@@ -35,15 +35,67 @@ public nonisolated struct PeerAppNewestRequest: Sendable {
 
   public var app: String = String()
 
-  /// Of the record that the caller has; 0 and empty without one.
+  /// The version that the caller has; absent if it has none.
+  public var known: PeerAppVersion {
+    get {_known ?? PeerAppVersion()}
+    set {_known = newValue}
+  }
+  /// Returns true if `known` has been explicitly set.
+  public var hasKnown: Bool {self._known != nil}
+  /// Clears the value of `known`. Subsequent reads from it will return its default value.
+  public mutating func clearKnown() {self._known = nil}
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _known: PeerAppVersion? = nil
+}
+
+public nonisolated struct PeerAppVersion: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  public var command: PeerAppWrite {
+    get {_command ?? PeerAppWrite()}
+    set {_command = newValue}
+  }
+  /// Returns true if `command` has been explicitly set.
+  public var hasCommand: Bool {self._command != nil}
+  /// Clears the value of `command`. Subsequent reads from it will return its default value.
+  public mutating func clearCommand() {self._command = nil}
+
+  /// Absent if the command has no rollout status.
+  public var status: PeerAppWrite {
+    get {_status ?? PeerAppWrite()}
+    set {_status = newValue}
+  }
+  /// Returns true if `status` has been explicitly set.
+  public var hasStatus: Bool {self._status != nil}
+  /// Clears the value of `status`. Subsequent reads from it will return its default value.
+  public mutating func clearStatus() {self._status = nil}
+
+  /// A checksum of the placement records.
+  public var placements: UInt64 = 0
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _command: PeerAppWrite? = nil
+  fileprivate var _status: PeerAppWrite? = nil
+}
+
+/// One write to the replicated store.
+public nonisolated struct PeerAppWrite: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
   public var stamp: UInt64 = 0
 
   public var origin: String = String()
-
-  /// Of the newest turn of its rollout.
-  public var turnStamp: UInt64 = 0
-
-  public var turnOrigin: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -55,32 +107,12 @@ public nonisolated struct PeerAppNewestResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Absent where there is none that is newer.
-  public var record: PeerAppRecord {
-    get {_record ?? PeerAppRecord()}
-    set {_record = newValue}
-  }
-  /// Returns true if `record` has been explicitly set.
-  public var hasRecord: Bool {self._record != nil}
-  /// Clears the value of `record`. Subsequent reads from it will return its default value.
-  public mutating func clearRecord() {self._record = nil}
-
-  /// The newest turn of the rollout that the record began; absent before the second.
-  public var turn: PeerAppRecord {
-    get {_turn ?? PeerAppRecord()}
-    set {_turn = newValue}
-  }
-  /// Returns true if `turn` has been explicitly set.
-  public var hasTurn: Bool {self._turn != nil}
-  /// Clears the value of `turn`. Subsequent reads from it will return its default value.
-  public mutating func clearTurn() {self._turn = nil}
+  /// The app's records, with the revision first. Empty if the called node has nothing new.
+  public var records: [PeerAppRecord] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
-
-  fileprivate var _record: PeerAppRecord? = nil
-  fileprivate var _turn: PeerAppRecord? = nil
 }
 
 public nonisolated struct PeerAppResolveRequest: Sendable {
@@ -149,34 +181,15 @@ public nonisolated struct PeerAppApplyRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var record: PeerAppRecord {
-    get {_record ?? PeerAppRecord()}
-    set {_record = newValue}
-  }
-  /// Returns true if `record` has been explicitly set.
-  public var hasRecord: Bool {self._record != nil}
-  /// Clears the value of `record`. Subsequent reads from it will return its default value.
-  public mutating func clearRecord() {self._record = nil}
-
-  /// Slots that run, but were asked for again: what has ended for good among them is started.
-  public var requested: Bool = false
-
   /// As in AppNewestResponse.
-  public var turn: PeerAppRecord {
-    get {_turn ?? PeerAppRecord()}
-    set {_turn = newValue}
-  }
-  /// Returns true if `turn` has been explicitly set.
-  public var hasTurn: Bool {self._turn != nil}
-  /// Clears the value of `turn`. Subsequent reads from it will return its default value.
-  public mutating func clearTurn() {self._turn = nil}
+  public var records: [PeerAppRecord] = []
+
+  /// Also start replicas that have exited or are backing off.
+  public var requested: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
-
-  fileprivate var _record: PeerAppRecord? = nil
-  fileprivate var _turn: PeerAppRecord? = nil
 }
 
 public nonisolated struct PeerAppRestartRequest: Sendable {
@@ -222,34 +235,35 @@ public nonisolated struct PeerAppRecord: Sendable {
   fileprivate var _value: Data? = nil
 }
 
-public nonisolated struct PeerAppEvent: @unchecked Sendable {
+public nonisolated struct PeerAppEvent: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   public var progress: ApplicationCreateProgress {
-    get {_storage._progress ?? ApplicationCreateProgress()}
-    set {_uniqueStorage()._progress = newValue}
+    get {_progress ?? ApplicationCreateProgress()}
+    set {_progress = newValue}
   }
   /// Returns true if `progress` has been explicitly set.
-  public var hasProgress: Bool {_storage._progress != nil}
+  public var hasProgress: Bool {self._progress != nil}
   /// Clears the value of `progress`. Subsequent reads from it will return its default value.
-  public mutating func clearProgress() {_uniqueStorage()._progress = nil}
+  public mutating func clearProgress() {self._progress = nil}
 
   public var outcome: PeerAppOutcome {
-    get {_storage._outcome ?? PeerAppOutcome()}
-    set {_uniqueStorage()._outcome = newValue}
+    get {_outcome ?? PeerAppOutcome()}
+    set {_outcome = newValue}
   }
   /// Returns true if `outcome` has been explicitly set.
-  public var hasOutcome: Bool {_storage._outcome != nil}
+  public var hasOutcome: Bool {self._outcome != nil}
   /// Clears the value of `outcome`. Subsequent reads from it will return its default value.
-  public mutating func clearOutcome() {_uniqueStorage()._outcome = nil}
+  public mutating func clearOutcome() {self._outcome = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _storage = _StorageClass.defaultInstance
+  fileprivate var _progress: ApplicationCreateProgress? = nil
+  fileprivate var _outcome: PeerAppOutcome? = nil
 }
 
 public nonisolated struct PeerAppOutcome: Sendable {
@@ -260,9 +274,9 @@ public nonisolated struct PeerAppOutcome: Sendable {
   /// Slots that do not run, or could not be removed.
   public var failures: [PeerAppFailure] = []
 
-  /// The record that stands in place of the one that was to be applied: stamp and origin alone.
-  public var superseded: PeerAppRecord {
-    get {_superseded ?? PeerAppRecord()}
+  /// Set if the node has a later command than the one it was asked to apply.
+  public var superseded: PeerAppWrite {
+    get {_superseded ?? PeerAppWrite()}
     set {_superseded = newValue}
   }
   /// Returns true if `superseded` has been explicitly set.
@@ -270,18 +284,8 @@ public nonisolated struct PeerAppOutcome: Sendable {
   /// Clears the value of `superseded`. Subsequent reads from it will return its default value.
   public mutating func clearSuperseded() {self._superseded = nil}
 
-  /// The same of the newest turn of its rollout.
-  public var supersededTurn: PeerAppRecord {
-    get {_supersededTurn ?? PeerAppRecord()}
-    set {_supersededTurn = newValue}
-  }
-  /// Returns true if `supersededTurn` has been explicitly set.
-  public var hasSupersededTurn: Bool {self._supersededTurn != nil}
-  /// Clears the value of `supersededTurn`. Subsequent reads from it will return its default value.
-  public mutating func clearSupersededTurn() {self._supersededTurn = nil}
-
-  /// What the node reports of the slots from now on.
-  public var facts: [PeerAppRecord] = []
+  /// The node's latest status records for the app's replicas.
+  public var statuses: [PeerAppRecord] = []
 
   /// Of the images that the node was to prepare: those that declare volumes.
   public var imagesWithVolumes: [String] = []
@@ -290,8 +294,7 @@ public nonisolated struct PeerAppOutcome: Sendable {
 
   public init() {}
 
-  fileprivate var _superseded: PeerAppRecord? = nil
-  fileprivate var _supersededTurn: PeerAppRecord? = nil
+  fileprivate var _superseded: PeerAppWrite? = nil
 }
 
 public nonisolated struct PeerAppFailure: Sendable {
@@ -322,7 +325,7 @@ fileprivate nonisolated let _protobuf_package = "io.stellar.peer.v1"
 
 nonisolated extension PeerAppNewestRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppNewestRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}app\0\u{1}stamp\0\u{1}origin\0\u{3}turn_stamp\0\u{3}turn_origin\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}app\0\u{1}known\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -331,57 +334,7 @@ nonisolated extension PeerAppNewestRequest: SwiftProtobuf.Message, SwiftProtobuf
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.app) }()
-      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.stamp) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.origin) }()
-      case 4: try { try decoder.decodeSingularUInt64Field(value: &self.turnStamp) }()
-      case 5: try { try decoder.decodeSingularStringField(value: &self.turnOrigin) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.app.isEmpty {
-      try visitor.visitSingularStringField(value: self.app, fieldNumber: 1)
-    }
-    if self.stamp != 0 {
-      try visitor.visitSingularUInt64Field(value: self.stamp, fieldNumber: 2)
-    }
-    if !self.origin.isEmpty {
-      try visitor.visitSingularStringField(value: self.origin, fieldNumber: 3)
-    }
-    if self.turnStamp != 0 {
-      try visitor.visitSingularUInt64Field(value: self.turnStamp, fieldNumber: 4)
-    }
-    if !self.turnOrigin.isEmpty {
-      try visitor.visitSingularStringField(value: self.turnOrigin, fieldNumber: 5)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: PeerAppNewestRequest, rhs: PeerAppNewestRequest) -> Bool {
-    if lhs.app != rhs.app {return false}
-    if lhs.stamp != rhs.stamp {return false}
-    if lhs.origin != rhs.origin {return false}
-    if lhs.turnStamp != rhs.turnStamp {return false}
-    if lhs.turnOrigin != rhs.turnOrigin {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension PeerAppNewestResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".AppNewestResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}record\0\u{1}turn\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularMessageField(value: &self._record) }()
-      case 2: try { try decoder.decodeSingularMessageField(value: &self._turn) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._known) }()
       default: break
       }
     }
@@ -392,18 +345,127 @@ nonisolated extension PeerAppNewestResponse: SwiftProtobuf.Message, SwiftProtobu
     // allocates stack space for every if/case branch local when no optimizations
     // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
     // https://github.com/apple/swift-protobuf/issues/1182
-    try { if let v = self._record {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-    } }()
-    try { if let v = self._turn {
+    if !self.app.isEmpty {
+      try visitor.visitSingularStringField(value: self.app, fieldNumber: 1)
+    }
+    try { if let v = self._known {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
     } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
+  public static func ==(lhs: PeerAppNewestRequest, rhs: PeerAppNewestRequest) -> Bool {
+    if lhs.app != rhs.app {return false}
+    if lhs._known != rhs._known {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension PeerAppVersion: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".AppVersion"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}command\0\u{1}status\0\u{1}placements\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._command) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._status) }()
+      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.placements) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._command {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
+    try { if let v = self._status {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
+    if self.placements != 0 {
+      try visitor.visitSingularUInt64Field(value: self.placements, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: PeerAppVersion, rhs: PeerAppVersion) -> Bool {
+    if lhs._command != rhs._command {return false}
+    if lhs._status != rhs._status {return false}
+    if lhs.placements != rhs.placements {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension PeerAppWrite: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".AppWrite"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}stamp\0\u{1}origin\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularUInt64Field(value: &self.stamp) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.origin) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.stamp != 0 {
+      try visitor.visitSingularUInt64Field(value: self.stamp, fieldNumber: 1)
+    }
+    if !self.origin.isEmpty {
+      try visitor.visitSingularStringField(value: self.origin, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: PeerAppWrite, rhs: PeerAppWrite) -> Bool {
+    if lhs.stamp != rhs.stamp {return false}
+    if lhs.origin != rhs.origin {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension PeerAppNewestResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".AppNewestResponse"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.records.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
   public static func ==(lhs: PeerAppNewestResponse, rhs: PeerAppNewestResponse) -> Bool {
-    if lhs._record != rhs._record {return false}
-    if lhs._turn != rhs._turn {return false}
+    if lhs.records != rhs.records {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -556,7 +618,7 @@ nonisolated extension PeerAppPrepareRequest.Image: SwiftProtobuf.Message, SwiftP
 
 nonisolated extension PeerAppApplyRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppApplyRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}record\0\u{1}requested\0\u{1}turn\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0\u{1}requested\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -564,35 +626,26 @@ nonisolated extension PeerAppApplyRequest: SwiftProtobuf.Message, SwiftProtobuf.
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularMessageField(value: &self._record) }()
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
       case 2: try { try decoder.decodeSingularBoolField(value: &self.requested) }()
-      case 3: try { try decoder.decodeSingularMessageField(value: &self._turn) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    try { if let v = self._record {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-    } }()
+    if !self.records.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 1)
+    }
     if self.requested != false {
       try visitor.visitSingularBoolField(value: self.requested, fieldNumber: 2)
     }
-    try { if let v = self._turn {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
-    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerAppApplyRequest, rhs: PeerAppApplyRequest) -> Bool {
-    if lhs._record != rhs._record {return false}
+    if lhs.records != rhs.records {return false}
     if lhs.requested != rhs.requested {return false}
-    if lhs._turn != rhs._turn {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -686,74 +739,36 @@ nonisolated extension PeerAppEvent: SwiftProtobuf.Message, SwiftProtobuf._Messag
   public static let protoMessageName: String = _protobuf_package + ".AppEvent"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}progress\0\u{1}outcome\0")
 
-  fileprivate class _StorageClass {
-    var _progress: ApplicationCreateProgress? = nil
-    var _outcome: PeerAppOutcome? = nil
-
-      // This property is used as the initial default value for new instances of the type.
-      // The type itself is protecting the reference to its storage via CoW semantics.
-      // This will force a copy to be made of this reference when the first mutation occurs;
-      // hence, it is safe to mark this as `nonisolated(unsafe)`.
-      static nonisolated(unsafe) let defaultInstance = _StorageClass()
-
-    private init() {}
-
-    init(copying source: _StorageClass) {
-      _progress = source._progress
-      _outcome = source._outcome
-    }
-  }
-
-  fileprivate mutating func _uniqueStorage() -> _StorageClass {
-    if !isKnownUniquelyReferenced(&_storage) {
-      _storage = _StorageClass(copying: _storage)
-    }
-    return _storage
-  }
-
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    _ = _uniqueStorage()
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      while let fieldNumber = try decoder.nextFieldNumber() {
-        // The use of inline closures is to circumvent an issue where the compiler
-        // allocates stack space for every case branch when no optimizations are
-        // enabled. https://github.com/apple/swift-protobuf/issues/1034
-        switch fieldNumber {
-        case 1: try { try decoder.decodeSingularMessageField(value: &_storage._progress) }()
-        case 2: try { try decoder.decodeSingularMessageField(value: &_storage._outcome) }()
-        default: break
-        }
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._progress) }()
+      case 2: try { try decoder.decodeSingularMessageField(value: &self._outcome) }()
+      default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every if/case branch local when no optimizations
-      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-      // https://github.com/apple/swift-protobuf/issues/1182
-      try { if let v = _storage._progress {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-      } }()
-      try { if let v = _storage._outcome {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
-      } }()
-    }
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._progress {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
+    try { if let v = self._outcome {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: PeerAppEvent, rhs: PeerAppEvent) -> Bool {
-    if lhs._storage !== rhs._storage {
-      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
-        let _storage = _args.0
-        let rhs_storage = _args.1
-        if _storage._progress != rhs_storage._progress {return false}
-        if _storage._outcome != rhs_storage._outcome {return false}
-        return true
-      }
-      if !storagesAreEqual {return false}
-    }
+    if lhs._progress != rhs._progress {return false}
+    if lhs._outcome != rhs._outcome {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -761,7 +776,7 @@ nonisolated extension PeerAppEvent: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppOutcome"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}facts\0\u{3}superseded_turn\0\u{3}images_with_volumes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{4}\u{2}images_with_volumes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -771,8 +786,7 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.failures) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._superseded) }()
-      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.facts) }()
-      case 4: try { try decoder.decodeSingularMessageField(value: &self._supersededTurn) }()
+      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.statuses) }()
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.imagesWithVolumes) }()
       default: break
       }
@@ -790,12 +804,9 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
     try { if let v = self._superseded {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 2)
     } }()
-    if !self.facts.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.facts, fieldNumber: 3)
+    if !self.statuses.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.statuses, fieldNumber: 3)
     }
-    try { if let v = self._supersededTurn {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
-    } }()
     if !self.imagesWithVolumes.isEmpty {
       try visitor.visitRepeatedStringField(value: self.imagesWithVolumes, fieldNumber: 5)
     }
@@ -805,8 +816,7 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
   public static func ==(lhs: PeerAppOutcome, rhs: PeerAppOutcome) -> Bool {
     if lhs.failures != rhs.failures {return false}
     if lhs._superseded != rhs._superseded {return false}
-    if lhs._supersededTurn != rhs._supersededTurn {return false}
-    if lhs.facts != rhs.facts {return false}
+    if lhs.statuses != rhs.statuses {return false}
     if lhs.imagesWithVolumes != rhs.imagesWithVolumes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true

@@ -69,8 +69,3 @@ extension AppCache {
         apps[id.app]?.placed.service(of: id).flatMap { $0.runsOnce ? $0 : nil }
     }
 }
-
-extension Service {
-    /// The duration of the lease on a replica with `"availability": "once"`.
-    package var leaseTerm: Duration { max(lostAfter > .zero ? lostAfter : Self.defaultLostAfter, .seconds(10)) }
-}

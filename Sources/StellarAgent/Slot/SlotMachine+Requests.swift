@@ -1,5 +1,5 @@
 import StellarCore
-import StellarState
+package import StellarState
 
 /// What people, passes, timers and processes set in motion.
 extension SlotMachine {

@@ -185,18 +185,6 @@ package struct SlotEnding: Sendable, Hashable {
     package var output: [String] = []
 }
 
-/// Why a slot is brought to run now.
-package enum Occasion: Int, Sendable, Hashable, Comparable {
-    /// A newer record of its app, or a pass: what is at rest stays so, and what backs off goes on waiting.
-    case noticed
-    /// The wait after its process ended is over.
-    case due
-    /// A person requested it: what is at rest is started too, and nothing waits.
-    case requested
-
-    package static func < (left: Occasion, right: Occasion) -> Bool { left.rawValue < right.rawValue }
-}
-
 /// The time, as a machine is given it.
 package struct SlotTime: Sendable {
     var instant: ContinuousClock.Instant

@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarOrchestrator
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
@@ -7,7 +8,7 @@ import SwiftProtobuf
 
 /// `stellar.services.application.v1.Application`.
 struct ApplicationService: Sendable {
-    var apps: AppCoordinator
+    var apps: Orchestrator
     var view: AppsView
     var proxy: ProxyService
     /// What does not work on this node at the moment.
@@ -34,12 +35,12 @@ struct ApplicationService: Sendable {
             },
             .unary(StellarMethods.Application.delete, checkedBy: permissions) {
                 (request: ApplicationDeleteRequest, _) in
-                _ = try await apps.delete(request.name) { _ in }
+                try await apps.commands.run(.delete(request.name)) { _ in }
                 bus.announce(app: request.name, "delete")
             },
             .unary(StellarMethods.Application.restart, checkedBy: permissions) {
                 (request: ApplicationRestartRequest, _) in
-                try await apps.restart(request.name) { _ in }
+                try await apps.restarts.restart(request.name) { _ in }
             },
             .unary(StellarMethods.Application.list) { (_: ApplicationListRequest, caller) in
                 var response = ApplicationListResponse()
@@ -61,7 +62,7 @@ struct ApplicationService: Sendable {
             .serverStreaming(StellarMethods.Application.createStream) {
                 (request: ApplicationCreateRequest, writer: RPCResponseWriter<ApplicationCreateProgress>, call) in
                 let note: @Sendable (String) async throws -> Void = { text in
-                    try await writer.send(.with { ($0.node, $0.message) = (apps.own.id, text) })
+                    try await writer.send(.with { ($0.node, $0.message) = (apps.context.node.id, text) })
                 }
                 try await respond(writer, to: call, warnsOfProblems: true, deploying: request.name) {
                     try await create(request, by: call.caller, note: note, $0)
@@ -72,31 +73,31 @@ struct ApplicationService: Sendable {
                 (request: ApplicationScaleRequest, writer, call) in
                 let replicas = Int(clamping: request.replicas)
                 try await respond(writer, to: call, warnsOfProblems: true) {
-                    try await apps.scale(request.name, to: replicas, $0)
+                    try await apps.commands.run(.scale(request.name, replicas: replicas), $0)
                 }
             },
             .serverStreaming(StellarMethods.Application.stopStream) {
                 (request: ApplicationStopRequest, writer, call) in
-                try await respond(writer, to: call) { try await apps.stop(request.name, $0) }
+                try await respond(writer, to: call) { try await apps.commands.run(.stop(request.name), $0) }
             },
             .serverStreaming(StellarMethods.Application.startStream) {
                 (request: ApplicationStartRequest, writer, call) in
                 try await respond(writer, to: call, warnsOfProblems: true) {
-                    try await apps.start(request.name, $0)
+                    try await apps.commands.run(.start(request.name), $0)
                 }
             },
             .serverStreaming(StellarMethods.Application.deleteStream) {
                 (request: ApplicationDeleteRequest, writer, call) in
-                try await respond(writer, to: call) { try await apps.delete(request.name, $0) }
+                try await respond(writer, to: call) { try await apps.commands.run(.delete(request.name), $0) }
                 bus.announce(app: request.name, "delete")
             },
             .serverStreaming(StellarMethods.Application.restartStream) {
                 (request: ApplicationRestartRequest, writer, call) in
-                try await respond(writer, to: call) { try await apps.restart(request.name, $0) }
+                try await respond(writer, to: call) { try await apps.restarts.restart(request.name, $0) }
             },
             .serverStreaming(StellarMethods.Application.rolloutStream) {
                 (request: ApplicationRolloutRequest, writer, call) in
-                let change: AppCoordinator.RolloutChange
+                let change: AppCommand.RolloutChange
                 switch request.change {
                 case .pause: change = .pause
                 case .resume: change = .resume
@@ -104,14 +105,14 @@ struct ApplicationService: Sendable {
                 case .UNRECOGNIZED(let number):
                     throw RPCError(.invalidArgument, "\(number) is no change of a rollout: 0 pause, 1 resume, 2 undo")
                 }
-                try await respond(writer, to: call) { try await apps.rollout(request.name, change, $0) }
+                try await respond(writer, to: call) { try await apps.commands.run(.rollout(request.name, change), $0) }
             },
             .serverStreaming(StellarMethods.Application.rollbackStream) {
                 (request: ApplicationRollbackRequest, writer, call) in
                 try await respond(writer, to: call, deploying: request.name) {
-                    let version = try await apps.version(request.version, of: request.name)
-                    try check(version.app, by: call.caller)
-                    try await apps.rollback(request.name, to: version.id, $0)
+                    let command = try await apps.commands.rollbackCommand(for: request.name, to: request.version)
+                    if let app = command.spec(given: nil) { try check(app, by: call.caller) }
+                    try await apps.commands.run(command, $0)
                 }
             },
         ]
@@ -136,7 +137,8 @@ struct ApplicationService: Sendable {
             },
             .unary(StellarMethods.Application.rebalance) { (request: ApplicationRebalanceRequest, _) in
                 var response = ApplicationRebalanceResponse()
-                response.steps = try await apps.rebalance(request.name, isDryRun: request.dryRun).map { moved in
+                response.steps = try await apps.maintenance.rebalance(request.name, isDryRun: request.dryRun).map {
+                    moved in
                     .with {
                         ($0.slot, $0.node, $0.action) = (moved.id.description, moved.to, "move")
                         $0.note = "it is on \(moved.from)"
@@ -147,25 +149,26 @@ struct ApplicationService: Sendable {
         ]
     }
 
-    /// - Parameter note: gets what differs from the request, for people.
+    /// - Parameter note: receives a message for each way in which the deploy differs from the request.
     private func create(
         _ request: ApplicationCreateRequest,
         by caller: Caller,
         note: (String) async throws -> Void,
-        _ progress: @escaping AppCoordinator.Progress
+        _ progress: @escaping ProgressHandler
     ) async throws {
-        let open = request.servicesWithoutReplicas
-        let (app, notes) = try await apps.keepingScale(of: App(request: request), open)
-        for text in notes { try await note(text) }
+        let app = try App(request: request)
         try check(app, by: caller)
-        if request.keepImages { return try await apps.change(keepingImages: app, progress) }
-        try await apps.create(app, keepingScaleOf: open, progress)
+        let command = AppCommand(deploying: app, request)
+        if !request.servicesWithoutReplicas.isEmpty {
+            for text in command.notes(given: await apps.commands.latest(app.name)) { try await note(text) }
+        }
+        try await apps.commands.run(command, progress)
     }
 
-    /// Checks that the caller may deploy this app. The coordinator checks the app that it replaces.
+    /// Checks that the caller may deploy this app. The orchestrator checks the app that it replaces.
     private func check(_ app: App, by caller: Caller) throws {
         try Requester.current.checkAccess(to: app)
-        try permissions.checkHosts(of: app, among: apps.book.current.apps.values, by: caller)
+        try permissions.checkHosts(of: app, among: apps.context.cache.current.apps.values, by: caller)
     }
 
     private func respond(
@@ -173,17 +176,17 @@ struct ApplicationService: Sendable {
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,
         deploying app: String? = nil,
-        _ command: @escaping @Sendable (@escaping AppCoordinator.Progress) async throws -> Void
+        _ command: @escaping @Sendable (@escaping ProgressHandler) async throws -> Void
     ) async throws {
-        let node = apps.own.id
-        let before = apps.book.current.apps.values
+        let node = apps.context.node.id
+        let before = apps.context.cache.current.apps.values
         try await permissions.acting(for: call) {
             try await ProgressRelay.run(command) { try await writer.send($0.message(own: node)) }
         }
         // The replicas run, but clients may be unable to reach them.
         var warnings = warnsOfProblems ? await problems().map { "\(node): \($0)" } : []
         if let app {
-            let after = ProxyRoutes(apps.book.current.apps.values)
+            let after = ProxyRoutes(apps.context.cache.current.apps.values)
             warnings += await proxy.warnings(afterDeploying: app, from: ProxyRoutes(before), to: after)
         }
         for warning in warnings {

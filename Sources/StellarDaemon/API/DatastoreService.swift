@@ -159,7 +159,7 @@ struct DatastoreService: Sendable {
     /// Written by the daemon's services alone.
     private static let ours: [String: String] = [
         StoreBucket.apps: "apps", StoreBucket.rollouts: "the changes of apps",
-        StoreBucket.history: "the versions of apps",
+        StoreBucket.history: "the versions of apps", StoreBucket.placements: "the nodes of replicas",
         StoreBucket.network: "subnets and routes", StoreBucket.access: "who may use the cluster",
         StoreBucket.proxy: "the certificates of the proxies", StoreBucket.nodes: "the facts that nodes report",
         StoreBucket.store: "what the store needs itself",

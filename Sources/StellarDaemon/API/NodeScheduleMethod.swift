@@ -1,27 +1,28 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarRPC
 import StellarState
 import SwiftProtobuf
 
 /// `Schedule` of `stellar.services.cluster.v1.Cluster`: whether a node gets replicas.
 struct NodeScheduleMethod: Sendable {
-    var apps: AppCoordinator
+    var apps: Orchestrator
 
     var method: RPCMethodHandler {
         .unary(StellarMethods.Cluster.schedule) { (request: ClusterScheduleRequest, _) in
             switch request.change {
             case .none: break
-            case .cordon: try await apps.setSchedule(of: request.node, .cordoned)
-            case .uncordon: try await apps.setSchedule(of: request.node, nil)
-            case .drain: try await apps.setSchedule(of: request.node, .draining)
+            case .cordon: try await apps.maintenance.setSchedule(of: request.node, .cordoned)
+            case .uncordon: try await apps.maintenance.setSchedule(of: request.node, nil)
+            case .drain: try await apps.maintenance.setSchedule(of: request.node, .draining)
             case .UNRECOGNIZED(let number):
                 throw RPCError(.invalidArgument, "\(number) is no change: 0 none, 1 cordon, 2 uncordon, 3 drain")
             }
-            let replicas = try await apps.scheduledReplicas(of: request.node)
+            let replicas = try await apps.maintenance.replicas(on: request.node)
             return ClusterScheduleResponse.with { response in
-                response.scheduling = apps.reconciler.store.schedule(of: request.node)?.rawValue ?? ""
+                response.scheduling = apps.context.store.schedule(of: request.node)?.rawValue ?? ""
                 response.replicas = replicas.map { replica in
                     .with {
                         ($0.id, $0.target) = (replica.id.description, replica.target ?? "")

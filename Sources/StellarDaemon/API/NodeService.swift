@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarOrchestrator
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
@@ -9,7 +10,7 @@ import StellarState
 struct NodeService: Sendable {
     var runtime: ContainerRuntime
     var port: ContainerdPort
-    var apps: AppCoordinator
+    var apps: Orchestrator
     var permissions = Permissions()
 
     var service: RPCService {
@@ -43,10 +44,10 @@ struct NodeService: Sendable {
                 try await create(request)
             },
             .unary(StellarMethods.Node.deleteContainer) { (request: RuntimeDeleteContainerRequest, _) in
-                try await apps.replaceContainer(try Self.slot(request.id))
+                try await apps.restarts.replaceContainer(try Self.slot(request.id))
             },
             .unary(StellarMethods.Node.restartContainer) { (request: RuntimeRestartContainerRequest, _) in
-                try await apps.restart(try Self.slot(request.id).description) { _ in }
+                try await apps.restarts.restart(try Self.slot(request.id).description) { _ in }
             },
         ]
     }
@@ -76,7 +77,7 @@ struct NodeService: Sendable {
         }
         var service = try Service(request.service)
         service.name = id.service
-        try await apps.createSlot(id, service)
+        try await apps.commands.run(.addReplica(id, service, node: apps.context.node.id)) { _ in }
     }
 
     private func pull(

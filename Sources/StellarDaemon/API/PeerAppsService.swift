@@ -20,18 +20,11 @@ struct PeerAppsService: Sendable {
             name: StellarMethods.PeerApps.serviceName,
             methods: [
                 .unary(StellarMethods.PeerApps.newest) { (request: PeerAppNewestRequest, _) in
-                    var response = PeerAppNewestResponse()
-                    let known = AppVersion(
-                        request.stamp,
-                        request.origin,
-                        turn: request.turnStamp,
-                        request.turnOrigin
+                    let records = node.records(
+                        of: request.app,
+                        newerThan: request.hasKnown ? AppVersion(request.known) : nil
                     )
-                    if let newest = node.newest(request.app, than: known) {
-                        response.record = PeerAppRecord(newest.command)
-                        if let turn = newest.turn { response.turn = PeerAppRecord(turn) }
-                    }
-                    return response
+                    return PeerAppNewestResponse.with { $0.records = records?.messages ?? [] }
                 },
                 .unary(StellarMethods.PeerApps.resolve) { (request: PeerAppResolveRequest, _) in
                     let found = try await node.resolve(request.image, PullPolicy(rawValue: request.pullPolicy))
@@ -42,9 +35,11 @@ struct PeerAppsService: Sendable {
                     try await respond(writer) { try await node.prepare(images, $0).message }
                 },
                 .serverStreaming(StellarMethods.PeerApps.apply) { (request: PeerAppApplyRequest, writer, _) in
-                    let record = AppRecord(request.record, turn: request.hasTurn ? request.turn : nil)
+                    guard let records = AppRecords(request.records) else {
+                        throw RPCError(.invalidArgument, "the first record is not the revision of an app")
+                    }
                     try await respond(writer) {
-                        try await node.apply(record, request.requested ? .requested : .noticed, $0).message
+                        try await node.apply(records, request.requested ? .requested : .noticed, $0).message
                     }
                 },
                 .serverStreaming(StellarMethods.PeerApps.restart) { (request: PeerAppRestartRequest, writer, _) in
@@ -70,7 +65,7 @@ struct PeerAppsService: Sendable {
     /// Says what happens as it happens, and something at least every second.
     private func respond(
         _ writer: RPCResponseWriter<PeerAppEvent>,
-        _ work: @escaping @Sendable (@escaping LocalNode.Progress) async throws -> PeerAppOutcome
+        _ work: @escaping @Sendable (@escaping ProgressHandler) async throws -> PeerAppOutcome
     ) async throws {
         let own = self.node.reconciler.node.id
         let outcome = try await ProgressRelay.run(

@@ -52,7 +52,7 @@ struct PeerNodeService: Sendable {
             },
             .unary(StellarMethods.PeerNode.drain) { (request: PeerNodeDrainRequest, _) in await drain(request) },
             .unary(StellarMethods.PeerNode.takenPorts) { (request: PeerNodeTakenPortsRequest, _) in
-                PortCheck.taken(request, holder)
+                request.response(holder: holder)
             },
             .unary(StellarMethods.PeerNode.lease) { (request: PeerNodeLeaseRequest, _) in
                 let sent = MonotonicTime(nanoseconds: request.sent)

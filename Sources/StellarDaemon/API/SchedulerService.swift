@@ -1,5 +1,6 @@
 import StellarAPI
 import StellarCore
+import StellarOrchestrator
 import StellarRPC
 
 /// `stellar.services.scheduler.v1.Scheduler`: placement as a pure function.

@@ -46,7 +46,7 @@ actor AppSockets {
     private func updateInTurn() async throws {
         let parent = AppSocket.parent(in: stateDirectory)
         for socket in try Disk.names(in: parent).compactMap({ AppSocket(path: "\(parent)/\($0)/socket") }) {
-            let forms = book.current.apps[socket.app]?.forms ?? []
+            let forms = book.current.apps[socket.app]?.specs ?? []
             if forms.contains(where: { $0.services.contains { $0.api == socket.role } }) {
                 try await openInTurn(socket)
                 continue

@@ -1,6 +1,7 @@
 import Logging
 import StellarAPI
 import StellarCore
+import StellarOrchestrator
 import StellarRPC
 import StellarState
 

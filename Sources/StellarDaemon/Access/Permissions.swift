@@ -63,7 +63,7 @@ struct Permissions: Sendable {
     /// A name that the app has already stays its own.
     func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(AccessError) {
         func hosts(_ app: App) -> [String] { app.services.flatMap(\.endpoints).compactMap { $0.host?.lowercased() } }
-        let served = Set(others.first { $0.app.name == app.name }?.forms.flatMap(hosts) ?? [])
+        let served = Set(others.first { $0.app.name == app.name }?.specs.flatMap(hosts) ?? [])
         let holders = ProxyRoutes(others.filter { !caller.covers(Selection(app: $0.app.name)) }).holders
         for host in hosts(app) where !served.contains(host) {
             guard let holder = holders["*" + host.drop { $0 != "." }] else { continue }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarOrchestrator
 import StellarState
 import StellarStore
 
@@ -16,16 +17,16 @@ struct AppExplainer {
     /// - Parameter now: Seconds since 1970.
     /// - Returns: nil where this node knows nothing of that name.
     func lines(now: Int64) -> [String]? {
-        let under = picture.notices[selection.app].map { [underWay($0, now)] } ?? []
+        let under = picture.pending[selection.app].map { [underWay($0, now)] } ?? []
         guard let lines = recorded(now: now) else { return under.isEmpty ? nil : under }
         return lines + under
     }
 
     /// A command that has not written its record yet.
-    private func underWay(_ notice: PendingCommand, _ now: Int64) -> String {
-        let node = picture.node(notice.node)
-        let command = notice.desired.command
-        let start = "\(by(notice.version)) took a command (\(command)) at \(time(notice.version.time, now))"
+    private func underWay(_ pending: PendingCommand, _ now: Int64) -> String {
+        let node = picture.node(pending.node)
+        let command = pending.command.summary(given: picture.book.apps[selection.app])
+        let start = "\(by(pending.write)) took a command (\(command)) at \(time(pending.write.time, now))"
         let end = "To end it: sctl apps delete \(selection.app)."
         let isNew = picture.book.apps[selection.app] == nil
         guard node.isAvailable else {
@@ -52,7 +53,7 @@ struct AppExplainer {
                 + slots.flatMap { slot($0.slot, $0.node, desired, now) + move($0.slot, $0.node, desired, now) }
                 + going.map(removal)
         }
-        guard let version = picture.book.versions[selection.app] else { return nil }
+        guard let version = picture.book.versions[selection.app]?.command else { return nil }
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
         lines += arrival(version, now)
         return lines + going.map(removal)
@@ -99,7 +100,7 @@ struct AppExplainer {
     // MARK: The record
 
     private func record(_ desired: DesiredApp, _ now: Int64) -> [String] {
-        guard let version = picture.book.versions[selection.app] else { return [] }
+        guard let version = picture.book.versions[selection.app]?.command else { return [] }
         let command = desired.command.isEmpty ? "" : " (\(desired.commandText))"
         var lines = ["\(by(version)) took the newest command\(command) at \(time(version.time, now))."]
         lines += arrival(version, now)
@@ -119,7 +120,7 @@ struct AppExplainer {
         return lines
     }
 
-    private func arrival(_ version: AppVersion, _ now: Int64) -> [String] {
+    private func arrival(_ version: AppVersion.Write, _ now: Int64) -> [String] {
         guard version.origin != picture.own else { return [] }
         guard let arrived = picture.book.arrivals[selection.app] else {
             return ["\(picture.own) (the contacted node) had the record when its daemon started."]
@@ -129,7 +130,7 @@ struct AppExplainer {
         return ["\(picture.own) (the contacted node) received the record at \(time(arrived, now))\(late)."]
     }
 
-    private func by(_ version: AppVersion) -> String {
+    private func by(_ version: AppVersion.Write) -> String {
         version.origin == picture.own ? "\(version.origin) (the contacted node)" : version.origin
     }
 
@@ -155,7 +156,7 @@ struct AppExplainer {
             return ["\(id) is assigned to \(name), which has not reported its state yet."]
         }
         let start = "\(id) on \(name)"
-        guard case .known(let state) = fact.state else { return ["\(start): \(fact.words)."] }
+        guard case .known(let state) = fact.state else { return ["\(start): \(fact.summary)."] }
         switch state {
         case .running:
             let address = fact.address.map { ", at \($0)" } ?? ""
@@ -172,7 +173,7 @@ struct AppExplainer {
             return ["\(start) is started again \(moment): \(fact.reason)\(before)."] + output(fact)
         case .stopped: return ["\(start) is stopped and is not restarted: \(fact.reason)."]
         case .failed: return ["\(start) does not run: \(fact.reason)."] + output(fact)
-        case .creating, .starting, .deleting, .removed: return ["\(start) is \(fact.words)."]
+        case .creating, .starting, .deleting, .removed: return ["\(start) is \(fact.summary)."]
         }
     }
 
@@ -201,7 +202,7 @@ struct AppExplainer {
 
     private func waiting(_ id: ContainerID, for node: NodeView, _ fact: ReplicaStatus?, _ desired: DesiredApp) -> String
     {
-        let last = fact.map { " Last reported: \($0.words)." } ?? ""
+        let last = fact.map { " Last reported: \($0.summary)." } ?? ""
         let advice =
             switch node.status {
             case .dead, .left, .unknown: " \(outlook(desired.placed.service(of: id), node))"
@@ -221,7 +222,7 @@ struct AppExplainer {
         }
         if let reason = service.reasonToStay { return "It does not move, as \(reason). \(forget)" }
         guard service.lostAfter > .zero else { return "It does not move, as its lost_after is 0s. \(forget)" }
-        let limit = Healing.timeout(service.lostAfter, hasLeft: node.status == .left)
+        let limit = ReschedulePlanner.timeout(service.lostAfter, hasLeft: node.status == .left)
         return "\(node.id) counts as lost after \(GoDuration.format(limit)). "
             + "Then another node takes it over, if one has room."
     }

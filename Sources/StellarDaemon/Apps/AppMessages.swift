@@ -3,8 +3,9 @@ import StellarAPI
 import StellarCore
 import StellarState
 import StellarStore
+import SwiftProtobuf
 
-// Between what the apps' parts say and what goes over the wire.
+// Conversions between the orchestrator's types and protobuf messages.
 
 extension SlotProgress {
     /// - Parameter own: This node, where the line names no other.
@@ -58,18 +59,42 @@ extension PeerAppRecord {
     }
 }
 
-extension AppRecord {
-    init(_ command: PeerAppRecord, turn: PeerAppRecord?) {
-        self.init(command: command.entry, turn: turn?.entry)
+extension AppRecords {
+    /// nil unless the first message is an app's revision.
+    init?(_ messages: [PeerAppRecord]) {
+        guard let revision = messages.first else { return nil }
+        self.init(revision: revision.entry, others: messages.dropFirst().map(\.entry))
+    }
+
+    var messages: [PeerAppRecord] { entries.map { PeerAppRecord($0) } }
+}
+
+extension AppVersion.Write {
+    init(_ message: PeerAppWrite) { self.init(stamp: StoreStamp(rawValue: message.stamp), origin: message.origin) }
+
+    var message: PeerAppWrite {
+        .with {
+            $0.stamp = stamp.rawValue
+            $0.origin = origin
+        }
     }
 }
 
 extension AppVersion {
-    /// nil without a stamp.
-    init?(_ stamp: UInt64, _ origin: String, turn: UInt64, _ turnOrigin: String) {
-        guard stamp > 0 else { return nil }
-        self.init(stamp: StoreStamp(rawValue: stamp), origin: origin)
-        if turn > 0 { self.turn = Write(stamp: StoreStamp(rawValue: turn), origin: turnOrigin) }
+    init(_ message: PeerAppVersion) {
+        self.init(
+            command: Write(message.command),
+            status: message.hasStatus ? Write(message.status) : nil,
+            placements: message.placements
+        )
+    }
+
+    var message: PeerAppVersion {
+        .with {
+            $0.command = command.message
+            if let status { $0.status = status.message }
+            $0.placements = placements
+        }
     }
 }
 
@@ -85,19 +110,14 @@ extension AppOutcome {
             item.hasRun_p = failure.hasRun
             return item
         }
-        if let superseded {
-            (message.superseded.stamp, message.superseded.origin) = (superseded.stamp.rawValue, superseded.origin)
-            if let turn = superseded.turn {
-                (message.supersededTurn.stamp, message.supersededTurn.origin) = (turn.stamp.rawValue, turn.origin)
-            }
-        }
-        message.facts = facts.map { PeerAppRecord($0) }
+        if let superseded { message.superseded = superseded.message }
+        message.statuses = statuses.map { PeerAppRecord($0) }
         message.imagesWithVolumes = imagesWithVolumes.sorted()
         return message
     }
 
     init(_ message: PeerAppOutcome) {
-        failures = message.failures.compactMap { item in
+        let failures = message.failures.compactMap { item in
             ContainerID(item.slot).map { id in
                 SlotFailure(
                     id: id,
@@ -108,9 +128,8 @@ extension AppOutcome {
                 )
             }
         }
-        let (command, turn) = (message.superseded, message.supersededTurn)
-        superseded = AppVersion(command.stamp, command.origin, turn: turn.stamp, turn.origin)
-        facts = message.facts.map(\.entry)
+        self.init(failures: failures, statuses: message.statuses.map(\.entry))
+        if message.hasSuperseded { superseded = AppVersion.Write(message.superseded) }
         imagesWithVolumes = Set(message.imagesWithVolumes)
     }
 }

@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarState
 import StellarStore
 import StellarSystem
@@ -15,7 +16,7 @@ struct AppsView: Sendable {
 
     func applications() async -> [ApplicationApp] {
         let picture = await picture()
-        let names = Set(picture.book.apps.keys).union(picture.notices.keys)
+        let names = Set(picture.book.apps.keys).union(picture.pending.keys)
         return names.sorted().compactMap { picture.message($0) }
     }
 
@@ -23,7 +24,9 @@ struct AppsView: Sendable {
         let picture = await picture()
         guard var message = picture.message(name) else { throw AppError.notFound(name) }
         guard let desired = picture.book.apps[name] else {
-            if let notice = picture.notices[name] { message.definition = ApplicationCreateRequest(notice.desired.app) }
+            if let app = picture.pending[name]?.command.spec(given: nil) {
+                message.definition = ApplicationCreateRequest(app)
+            }
             return message
         }
         // A create from this definition must not bring back a service that was deleted by itself.
@@ -45,16 +48,17 @@ struct AppsView: Sendable {
     /// The forms that an app has had, the newest first.
     func history(of name: String) throws -> [ApplicationVersion] {
         let desired = try reconciler.book.current.desired(name)
-        let (forms, current) = (
-            AppHistory.forms(of: name, reconciler.store), RevisionIDs(reconciler.store).id(of: desired)
-        )
-        return forms.enumerated().map { index, form in
+        let items = AppHistory.items(of: name, in: reconciler.store)
+        let current = RevisionIDs(reconciler.store).id(of: desired)
+        return items.enumerated().map { index, item in
             .with { version in
-                (version.id, version.node, version.command) = (form.id, form.origin, form.command)
-                version.createdAt.seconds = form.time
-                if index + 1 < forms.count { version.changes = form.changes(since: forms[index + 1]) }
-                version.current = form.id == current
-                version.failure = form.failure
+                version.id = item.id
+                version.node = item.write.origin
+                version.command = item.revision.command
+                version.createdAt.seconds = item.write.time
+                if index + 1 < items.count { version.changes = item.revision.changes(since: items[index + 1].revision) }
+                version.current = item.id == current
+                version.failure = item.revision.failure
             }
         }
     }
@@ -76,7 +80,7 @@ struct AppsPicture: Sendable {
     var nodes: [String: NodeView]
     var store: any StorePort
     /// The commands that have not written a record yet, by app.
-    var notices: [String: PendingCommand]
+    var pending: [String: PendingCommand]
     /// Seconds since 1970.
     var now: Int64
 
@@ -90,11 +94,12 @@ struct AppsPicture: Sendable {
     /// An app, also one whose first images are being pulled.
     func message(_ name: String) -> ApplicationApp? {
         if let desired = book.apps[name] { return message(desired) }
-        guard let notice = notices[name] else { return nil }
-        var desired = notice.desired
+        guard let command = pending[name] else { return nil }
+        let app = command.command.spec(given: nil) ?? App(name: name)
+        var desired = DesiredApp(app: app, assignment: Assignment(), createdAt: command.write.time)
         for service in desired.app.services {
             for replica in 0..<service.replicas {
-                desired.assignment[ContainerID(app: name, service: service.name, replica: replica)] = notice.node
+                desired.assignment[ContainerID(app: name, service: service.name, replica: replica)] = command.node
             }
         }
         var message = message(desired)
@@ -103,7 +108,7 @@ struct AppsPicture: Sendable {
             message.services[index].node = service(desired, message.services[index])?.node ?? ""
             message.services[index].status = RuntimeReplicaStatus.with { status in
                 status.state = SlotState.pulling.rawValue
-                status.reason = words(notice)
+                status.reason = pullMessage(for: command)
             }
         }
         return message
@@ -114,10 +119,10 @@ struct AppsPicture: Sendable {
     }
 
     /// `ctr-01 pulls its images since 2026-01-02T03:04:05Z`
-    func words(_ notice: PendingCommand) -> String {
-        let since = "its images since \(WallClock.rfc3339(notice.version.time))"
-        let node = node(notice.node)
-        return node.isAvailable ? "\(notice.node) pulls \(since)" : "\(node.standing); it pulled \(since)"
+    func pullMessage(for command: PendingCommand) -> String {
+        let since = "its images since \(WallClock.rfc3339(command.write.time))"
+        let node = node(command.node)
+        return node.isAvailable ? "\(command.node) pulls \(since)" : "\(node.standing); it pulled \(since)"
     }
 
     /// One `Service` per container, as the original has it: its name is the container's id.
@@ -178,7 +183,7 @@ struct AppsPicture: Sendable {
         guard node.isAvailable else {
             // Its present state is unknown.
             message.state = "unknown"
-            message.reason = "\(node.standing); last reported: \(fact.words)"
+            message.reason = "\(node.standing); last reported: \(fact.summary)"
             return message
         }
         message.state = fact.state.rawValue
@@ -188,11 +193,6 @@ struct AppsPicture: Sendable {
         message.healthReason = fact.healthReason ?? ""
         return message
     }
-}
-
-extension ReplicaStatus {
-    /// `failed: it ended with status 1`
-    var words: String { reason.isEmpty ? state.rawValue : "\(state.rawValue): \(reason)" }
 }
 
 extension Reconciler {
@@ -205,7 +205,7 @@ extension Reconciler {
             leaving: Set(machines.values.filter { $0.isShown && $0.desired == nil }.map(\.id)),
             nodes: nodes,
             store: store,
-            notices: store.notices(of: nodes.keys.sorted(), book),
+            pending: store.pendingCommands(on: nodes.keys.sorted(), book),
             now: clock.unixSeconds
         )
     }

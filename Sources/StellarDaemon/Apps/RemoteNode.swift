@@ -27,17 +27,16 @@ struct RemoteNode: AppNode {
 
     func responds() async -> Bool { await !clients.responding([view], limit: Self.quickLimit).isEmpty }
 
-    func newest(_ app: String, than known: AppVersion?) async -> AppRecord? {
+    func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? {
         let request = PeerAppNewestRequest.with { request in
             request.app = app
-            guard let known else { return }
-            (request.stamp, request.origin) = (known.stamp.rawValue, known.origin)
-            (request.turnStamp, request.turnOrigin) = (known.turn?.stamp.rawValue ?? 0, known.turn?.origin ?? "")
+            if let known { request.known = known.message }
         }
         let found = await clients.call([view], limit: Self.quickLimit) { try await $0.peerApps.newest(request) }
-        guard case .success(let response)? = found.first?.result, response.hasRecord else { return nil }
-        let record = AppRecord(response.record, turn: response.hasTurn ? response.turn : nil)
-        return record.isOfOneApp && record.app == app ? record : nil
+        guard case .success(let response)? = found.first?.result, let records = AppRecords(response.records) else {
+            return nil
+        }
+        return records.app == app ? records : nil
     }
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
@@ -47,7 +46,7 @@ struct RemoteNode: AppNode {
         return ResolvedImage(digest: response.digest, note: response.note.isEmpty ? nil : response.note)
     }
 
-    func prepare(_ images: [Slot], _ progress: @escaping Progress) async throws -> AppOutcome {
+    func prepare(_ images: [Slot], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         let request = PeerAppPrepareRequest.with { request in
             request.images = images.map { slot in
                 PeerAppPrepareRequest.Image.with { image in
@@ -61,16 +60,19 @@ struct RemoteNode: AppNode {
         return try await outcome(progress) { client, receive in try await client.prepare(request, receive) }
     }
 
-    func apply(_ record: AppRecord, _ occasion: Occasion, _ progress: @escaping Progress) async throws -> AppOutcome {
+    func apply(
+        _ records: AppRecords,
+        _ occasion: Occasion,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppOutcome {
         let request = PeerAppApplyRequest.with { request in
-            request.record = PeerAppRecord(record.command)
-            if let turn = record.turn { request.turn = PeerAppRecord(turn) }
+            request.records = records.messages
             request.requested = occasion == .requested
         }
         return try await outcome(progress) { client, receive in try await client.apply(request, receive) }
     }
 
-    func restart(_ ids: [ContainerID], _ progress: @escaping Progress) async throws -> AppOutcome {
+    func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         let request = PeerAppRestartRequest.with { $0.slots = ids.map(\.description) }
         return try await outcome(progress) { client, receive in try await client.restart(request, receive) }
     }
@@ -79,7 +81,7 @@ struct RemoteNode: AppNode {
 
     /// Makes a call and receives its events until the outcome.
     private func outcome(
-        _ progress: @escaping Progress,
+        _ progress: @escaping ProgressHandler,
         _ call: @escaping @Sendable (StellarClient.PeerApps, Receive) async throws -> Void
     ) async throws -> AppOutcome {
         do {
@@ -90,7 +92,7 @@ struct RemoteNode: AppNode {
     }
 
     private func received(
-        _ progress: @escaping Progress,
+        _ progress: @escaping ProgressHandler,
         _ call: @escaping @Sendable (StellarClient.PeerApps, Receive) async throws -> Void
     ) async throws -> AppOutcome {
         let client = try await clients.client(view, limit: nil)

@@ -43,7 +43,7 @@ actor Isolation {
     }
 
     private func update(_ app: String) async throws {
-        guard book.current.apps[app]?.forms.contains(where: { $0.services.contains(where: \.isIsolated) }) == true
+        guard book.current.apps[app]?.specs.contains(where: { $0.services.contains(where: \.isIsolated) }) == true
         else { return }
         try await turn.withUncancelledLock(app) { try await self.updateInTurn(app) }
     }

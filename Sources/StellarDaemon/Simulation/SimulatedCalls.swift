@@ -1,5 +1,6 @@
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarSimulation
 import StellarState
 import StellarStore
@@ -120,16 +121,37 @@ extension ClusterSimulation {
     }
 }
 
-/// Another node's share of commands, over simulated calls.
+/// The cluster as a simulated node's orchestrator sees it. Simulated hosts have no proxy, and no other processes on their ports.
+struct SimulatedEnvironment: OrchestratorEnvironment {
+    let life: SimulatedLife
+    let cluster: ClusterSimulation
+    let proxyPorts: [UInt16] = [80, 443]
+
+    func nodes() -> [NodeView] { cluster.views(of: life.index) }
+
+    func agent(of node: NodeView) -> any AppNode {
+        SimulatedRemoteNode(life: life, index: cluster.index(of: node.id), cluster: cluster)
+    }
+
+    func isCutOff() -> Bool { false }
+    func checkProxySettings(of app: App) {}
+    func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) -> PortConflict? { nil }
+}
+
+/// Another node's agent, reached through simulated calls.
 struct SimulatedRemoteNode: AppNode {
     let life: SimulatedLife
     let index: Int
     let cluster: ClusterSimulation
 
-    func newest(_ app: String, than known: AppVersion?) async -> AppRecord? {
-        let limit = RemoteNode.quickLimit
-        let record = try? await cluster.call(index, from: life, limit: limit) { $0.node.newest(app, than: known) }
-        return record ?? nil
+    func responds() async -> Bool {
+        (try? await cluster.call(index, from: life, limit: RemoteNode.quickLimit) { $0.node.responds() }) ?? false
+    }
+
+    func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? {
+        try? await cluster.call(index, from: life, limit: RemoteNode.quickLimit) {
+            $0.node.records(of: app, newerThan: known)
+        }
     }
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
@@ -138,15 +160,19 @@ struct SimulatedRemoteNode: AppNode {
         }
     }
 
-    func prepare(_ images: [Slot], _ progress: @escaping Progress) async throws -> AppOutcome {
+    func prepare(_ images: [Slot], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         try await call { try await $0.prepare(images, progress) }
     }
 
-    func apply(_ record: AppRecord, _ occasion: Occasion, _ progress: @escaping Progress) async throws -> AppOutcome {
-        try await call { try await $0.apply(record, occasion, progress) }
+    func apply(
+        _ records: AppRecords,
+        _ occasion: Occasion,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppOutcome {
+        try await call { try await $0.apply(records, occasion, progress) }
     }
 
-    func restart(_ ids: [ContainerID], _ progress: @escaping Progress) async throws -> AppOutcome {
+    func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         try await call { try await $0.restart(ids, progress) }
     }
 

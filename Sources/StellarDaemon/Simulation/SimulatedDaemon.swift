@@ -1,6 +1,7 @@
 import Logging
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarState
 import StellarStorage
 import StellarStore
@@ -13,7 +14,7 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
     let addresses: IPAllocator
     let directory: ServiceDirectory
     let reconciler: Reconciler
-    let apps: AppCoordinator
+    let apps: Orchestrator
     let view: AppsView
     let node: LocalNode
     /// Events of containerd.
@@ -79,10 +80,9 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             logger: Self.silent
         )
         try await reconciler.load()
-        apps = AppCoordinator(
-            reconciler: reconciler,
-            remote: { SimulatedRemoteNode(life: life, index: cluster.index(of: $0.id), cluster: cluster) },
-            nodes: nodes,
+        apps = Orchestrator(
+            agent: reconciler,
+            environment: SimulatedEnvironment(life: life, cluster: cluster),
             logger: Self.silent
         )
         view = AppsView(reconciler: reconciler, nodes: nodes)
@@ -98,7 +98,7 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             group.addTask { await self.store.synchronize(gossip: self.gossip, peers: self.peers) }
             group.addTask { await self.directory.run() }
             group.addTask { await self.reconciler.run(events: self.events) }
-            group.addTask { await self.apps.resume() }
+            group.addTask { await self.apps.run() }
             group.addTask { await self.reconciler.reportStatus() }
             group.addTask { await self.reconciler.keepReporting(capacity) }
         }

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarOrchestrator
 import StellarSimulation
 import StellarState
 import StellarSystem

@@ -1,6 +1,7 @@
 import StellarAgent
 import StellarCore
 import StellarNet
+import StellarOrchestrator
 import StellarState
 import StellarStore
 
@@ -13,7 +14,7 @@ struct DaemonParts: Sendable {
     var runtime: RuntimeArea
     /// What all nodes are and say.
     var operations: ClusterOperations
-    var apps: AppCoordinator
+    var apps: Orchestrator
     /// What leads requests to replicas on this node: the proxy and published ports.
     var drain: ReplicaDrain
     var storeClients: StoreClients
@@ -65,20 +66,14 @@ struct DaemonParts: Sendable {
         _ runtime: RuntimeArea,
         _ cluster: ClusterOperations,
         _ proxy: NodeProxy
-    ) -> AppCoordinator {
-        AppCoordinator(
-            reconciler: runtime.reconciler,
-            remote: { RemoteNode(view: $0, clients: cluster.clients) },
-            nodes: { await cluster.nodes() },
-            ports: PortCheck(
-                cluster,
-                front: [context.configuration.proxyHTTPPort, context.configuration.proxyHTTPSPort],
-                holder: network.portHolder
-            ),
-            isCutOff: { await network.nodeNetwork.isCutOff },
-            checkProxy: { try await proxy.check($0) },
-            logger: context.logger("apps")
+    ) -> Orchestrator {
+        let environment = ClusterEnvironment(
+            cluster: cluster,
+            network: network.nodeNetwork,
+            proxy: proxy,
+            portHolder: network.portHolder
         )
+        return Orchestrator(agent: runtime.reconciler, environment: environment, logger: context.logger("apps"))
     }
 
     private static func ports(

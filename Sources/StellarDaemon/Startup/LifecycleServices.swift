@@ -2,6 +2,7 @@ import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarNet
+import StellarOrchestrator
 import StellarRPC
 import StellarRuntime
 import StellarState
@@ -13,7 +14,7 @@ import UnixSignals
 struct ReconcileService: Service {
     var reconciler: Reconciler
     var runtime: ContainerRuntime
-    var apps: AppCoordinator
+    var apps: Orchestrator
 
     func run() async throws {
         let (signals, continuation) = AsyncStream.makeStream(of: RuntimeSignal.self)
@@ -34,7 +35,7 @@ struct ReconcileService: Service {
                     continuation.finish()
                 }
                 group.addTask { await reconciler.run(events: signals) }
-                group.addTask { await apps.resume() }
+                group.addTask { await apps.run() }
                 group.addTask { try? await runtime.endLeftCommands() }
             }
         }

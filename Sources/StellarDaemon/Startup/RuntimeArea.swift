@@ -44,7 +44,7 @@ struct RuntimeArea: Sendable {
         let reconciler = reconciler(context, disk, runner, gossip: gossip, book: book, drain: drain, leases: leases)
         context.problems.register(.node) { [LogProgram.problem].compactMap { $0 } }
         context.problems.register(.node) {
-            await [reconciler.problem, reconciler.book.problem].compactMap { $0 } + reconciler.unhealthy
+            await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
         }
         return RuntimeArea(runtime: runtime, port: port, reconciler: reconciler, volumes: volumes, guards: guards)
     }

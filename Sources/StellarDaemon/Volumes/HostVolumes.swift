@@ -92,7 +92,7 @@ struct HostVolumes: Sendable {
     private func removeOfEndedServices() async throws {
         let book = book.current
         for id in try folders.ids() where id.isOfImage && book.undecodable[id.replica.app] == nil {
-            let forms = book.apps[id.replica.app]?.forms ?? []
+            let forms = book.apps[id.replica.app]?.specs ?? []
             guard !forms.contains(where: { $0.service(named: id.replica.service) != nil }) else { continue }
             try await turn.withLock(id.replica) {
                 if try await !isUsed(id) { try await folders.remove(id) }

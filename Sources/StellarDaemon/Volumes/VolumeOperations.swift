@@ -3,6 +3,7 @@ import NIOCore
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarRPC
 import StellarRPCProtobuf
 import StellarRuntime
@@ -21,7 +22,7 @@ struct VolumeOperations: Sendable {
 
     var cluster: ClusterOperations
     var host: HostVolumes
-    var apps: AppCoordinator
+    var apps: Orchestrator
 
     private var own: String { cluster.own.id }
 
@@ -138,7 +139,7 @@ struct VolumeOperations: Sendable {
         // The nodes check again when they copy, but by then the replica is stopped.
         try host.checkAccess(toVolumesOf: replica)
         let moved = Mutex<[String]>([])
-        let from = try await apps.move(replica, to: request.node) { step in
+        let from = try await apps.volumeMover.move(replica, to: request.node) { step in
             try await responses.send(.with { $0.step = step.rawValue })
         } copy: { from in
             // That node itself knows best which volumes it has.
@@ -159,7 +160,7 @@ struct VolumeOperations: Sendable {
 
     /// Nothing is deleted before the replica runs with the copy.
     private func deleteOld(_ ids: [String], _ replica: ContainerID, from: String, to target: String) async throws {
-        let state = apps.reconciler.store.fact(of: replica, on: target)?.state
+        let state = apps.context.store.fact(of: replica, on: target)?.state
         do {
             guard state == .known(.running) else {
                 throw ClusterError(.failedPrecondition, "\(replica) does not run there yet")
@@ -235,7 +236,7 @@ struct VolumeOperations: Sendable {
 
     /// What is written into a volume that is on its way would be lost.
     private func requireNotMoving(_ replica: ContainerID) throws {
-        guard apps.book.current.apps[replica.app]?.isMovingVolumes(of: replica) == true else { return }
+        guard apps.context.cache.current.apps[replica.app]?.isMovingVolumes(of: replica) == true else { return }
         throw ClusterError(.failedPrecondition, "\(replica) moves to another node now; try again when it is there")
     }
 
@@ -252,7 +253,7 @@ struct VolumeOperations: Sendable {
     private func nodes(of id: VolumeID) throws -> [String] {
         let nodes = host.book.store.volumes().filter { $0.id == id }.map(\.node)
         guard !nodes.isEmpty else { throw ClusterError(.notFound, "there is no volume \(id) (see: sctl volumes list)") }
-        let desired = apps.book.current.apps[id.replica.app]
+        let desired = apps.context.cache.current.apps[id.replica.app]
         // While a replica moves, its data is still where it was.
         let isMoving = desired?.isMovingVolumes(of: id.replica) == true
         let home = isMoving ? desired?.moves[id.replica]?.from : desired?.assignment[id.replica]
@@ -292,11 +293,11 @@ struct VolumeOperations: Sendable {
     }
 
     private func use(of volume: NodeVolume) -> VolumeVolume.Use {
-        let (id, book) = (volume.id, apps.book.current)
+        let (id, book) = (volume.id, apps.context.cache.current)
         // What this node does not know may need it.
-        guard book.undecodable[id.replica.app] == nil, apps.reconciler.store.hasSynced else { return .inUse }
+        guard book.undecodable[id.replica.app] == nil, apps.context.store.hasSynced else { return .inUse }
         let desired = book.apps[id.replica.app]
-        let services = (desired?.forms ?? []).compactMap { $0.service(named: id.replica.service) }
+        let services = (desired?.specs ?? []).compactMap { $0.service(named: id.replica.service) }
         guard services.contains(where: { id.isOfImage || $0.volumes.contains { $0.name == id.name } }) else {
             return .unused
         }

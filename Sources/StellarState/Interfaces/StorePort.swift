@@ -66,15 +66,6 @@ extension StorePort {
 
     package func entries(_ bucket: String) -> [StoreEntry] { entries(bucket, prefix: "") }
 
-    /// What is known of an app, also that it was deleted.
-    package func record(of app: String) -> AppRecord? { entry(StoreBucket.apps, app).map(record) }
-
-    /// What a command wrote, with what its rollout has made of it.
-    package func record(_ command: StoreEntry) -> AppRecord {
-        let key = AppRecord.turnKey(command.key.key, of: AppVersion(command).command)
-        return AppRecord(command: command, turn: value(key.bucket, key.key))
-    }
-
     @discardableResult
     package func write(
         _ changes: [StoreChange],

@@ -61,7 +61,7 @@ package struct Requester: Sendable {
     ///
     /// - Parameter desired: nil if there is no such app. Its containers and volumes may still exist, so check their marks too.
     package func checkAccess(toExisting desired: DesiredApp?) throws(Cause) {
-        for app in desired?.forms ?? [] { try checkAccess(to: app) }
+        for app in desired?.specs ?? [] { try checkAccess(to: app) }
     }
 
     package func requireAdmin(because reason: @autoclosure () -> String) throws(Cause) {

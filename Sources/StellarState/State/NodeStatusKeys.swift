@@ -100,9 +100,12 @@ package enum NodeStatusKeys {
 package protocol StoredValue: Codable, Sendable, Hashable {}
 
 extension StoredValue {
+    /// - Throws: `DecodingError`.
+    package init(decoding bytes: [UInt8]) throws { self = try JSONDecoder().decode(Self.self, from: Data(bytes)) }
+
     package var encoded: [UInt8] {
         let encoder = JSONEncoder()
-        encoder.outputFormatting = .sortedKeys
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         return Array((try? encoder.encode(self)) ?? Data())
     }
 
@@ -201,6 +204,11 @@ extension StorePort {
         guard let entry = entry(StoreBucket.nodes, NodeStatusKeys.slotKey(node, id).key),
             let fact = entry.value.flatMap({ ReplicaStatus($0) })
         else { return nil }
-        return (fact, AppVersion(entry).time)
+        return (fact, AppVersion.Write(entry).time)
     }
+}
+
+extension ReplicaStatus {
+    /// The state and its reason: `failed: it ended with status 1`.
+    package var summary: String { reason.isEmpty ? state.rawValue : "\(state.rawValue): \(reason)" }
 }

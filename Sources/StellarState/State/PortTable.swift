@@ -49,7 +49,7 @@ package struct PortTable: Sendable {
 
     private static func entries(_ services: [Service], of desired: DesiredApp) -> [Entry] {
         services.filter { !$0.ports.isEmpty }.flatMap { service in
-            let (nodes, former) = (desired.nodes(of: service.name), desired.formerForms(of: service.name))
+            let (nodes, former) = (desired.nodes(of: service.name), desired.oldSpecs(of: service.name))
             return service.ports.map { port in
                 Entry(
                     app: desired.app.name,

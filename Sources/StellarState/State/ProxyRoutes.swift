@@ -60,7 +60,7 @@ package struct ProxyRoutes: Sendable, Hashable {
             let app = desired.app.name
             for service in desired.services {
                 let id = "\(app).\(service.name)"
-                let former = desired.formerForms(of: service.name)
+                let former = desired.oldSpecs(of: service.name)
                 for endpoint in service.endpoints where endpoint.protocol == .http {
                     guard let host = endpoint.host?.lowercased() else { continue }
                     if let holder = holders[host], holder != app {

@@ -1,7 +1,9 @@
 /// The names of the buckets. Those of apps, network and nameserver are those of the original Stellar.
 package enum StoreBucket {
     package static let apps = "stellar.v1.services.application"
-    /// How far the changes of apps have come.
+    /// The nodes of replicas that moved outside of a command or rollout.
+    package static let placements = "stellar.v1.placements"
+    /// The status of rollouts.
     package static let rollouts = "stellar.v1.rollouts"
     /// The versions that apps have had.
     package static let history = "stellar.v1.history"

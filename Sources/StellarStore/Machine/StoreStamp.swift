@@ -9,7 +9,7 @@ package import StellarSystem
 ///
 /// The nodes begin a new epoch when the milliseconds of their stamps are far ahead of all their clocks. Its stamps are
 /// greater than all before, and have the right time again (``StoreMachine``, `+Clocks`).
-package struct StoreStamp: RawRepresentable, Sendable, Hashable, Comparable {
+package struct StoreStamp: RawRepresentable, Sendable, Hashable, Comparable, Codable {
     package var rawValue: UInt64
 
     private static let counterBits: UInt64 = 16

@@ -1,10 +1,12 @@
 import StellarCore
 import StellarStore
 import StellarTestKit
+import Synchronization
 import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Each invariant is violated once on purpose, so that a check that sees nothing does not pass for a cluster without
@@ -45,7 +47,7 @@ struct DaemonChecksTests {
         let number = cluster.ledger.begin(CommandLedger.Command(app: "shop", kind: .create(app), node: 0, time: 0))
         cluster.task(life) {
             if let version = try? await daemon.apps.create(app, { _ in }) {
-                cluster.ledger.end(number, .acknowledged(version))
+                cluster.ledger.end(number, .acknowledged(version), at: cluster.time)
             }
         }
         cluster.run(for: .seconds(20))
@@ -118,7 +120,7 @@ struct DaemonChecksTests {
 
     @Test func anAcknowledgedCommandThatIsLost() async throws {
         let found = try await violations { cluster in
-            let later = AppVersion(stamp: StoreStamp(rawValue: .max), origin: "n1")
+            let later = AppVersion.Write(stamp: StoreStamp(rawValue: .max), origin: "n1")
             let number = cluster.ledger.begin(CommandLedger.Command(app: "shop", kind: .delete, node: 1, time: 0))
             cluster.ledger.end(number, .acknowledged(later))
         }
@@ -159,11 +161,31 @@ struct DaemonChecksTests {
 
     @Test func aBookThatDiffersFromItsStore() async throws {
         let found = try await violations { cluster in
-            let stamp = StoreStamp(rawValue: .max)
-            let entry = StoreEntry(StoreKey(StoreBucket.apps, "shop"), nil, stamp: stamp, origin: "n1")
-            cluster.lives[2]?.daemon?.reconciler.book.apply(nil, writtenAs: AppRecord(command: entry))
+            cluster.lives[2]?.daemon?.reconciler.book.cache.withLock { _ = $0.update("shop", from: nil, arrival: nil) }
         }
         #expect(found.contains(.book))
+    }
+
+    @Test func aReportedRolloutThatEndedOtherwise() async throws {
+        let found = try await violations { cluster in
+            guard var other = cluster.shop(on: 0), let command = cluster.ledger.commands[0].version else { return }
+            other.app.services[0].process.args = ["other"]
+            let number = cluster.ledger.begin(
+                CommandLedger.Command(app: "shop", kind: .rollout(.resume), node: 0, time: 0)
+            )
+            cluster.ledger.end(number, .acknowledged(command), report: .init(other, command: command))
+        }
+        #expect(found == [.reversed])
+    }
+
+    @Test func aReportedMoveThatIsUndone() async throws {
+        let found = try await violations { cluster in
+            let id = ContainerID(app: "shop", service: "web", replica: 0)
+            let other = cluster.shop(on: 0)?.assignment[id] == "n1" ? "n2" : "n1"
+            let move = CommandLedger.Command(app: "shop", kind: .move(id, to: other), node: 0, time: cluster.time)
+            cluster.ledger.end(cluster.ledger.begin(move), .acknowledged(nil), at: cluster.time)
+        }
+        #expect(found == [.reversed])
     }
 
     @Test func aCommandThatDoesNotEnd() async throws {

@@ -2,6 +2,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// Replicas that run once, or did, on a node that is cut off.

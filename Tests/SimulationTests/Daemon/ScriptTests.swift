@@ -3,6 +3,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 
 /// `sctl simulate`.
 struct ScriptTests {

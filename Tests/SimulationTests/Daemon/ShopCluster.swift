@@ -2,7 +2,9 @@ import StellarCore
 import StellarSimulation
 import StellarTestKit
 
+@testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarState
 
 /// A simulated cluster with one app, `shop`, for tests of one fault each. The argument of its processes is its version.
@@ -25,8 +27,7 @@ extension ClusterSimulation {
     }
 
     /// Gives a command, and lets time pass.
-    func command(on node: Int = 0, seconds: Int = 40, _ body: @escaping @Sendable (AppCoordinator) async throws -> Void)
-    {
+    func command(on node: Int = 0, seconds: Int = 40, _ body: @escaping @Sendable (Orchestrator) async throws -> Void) {
         guard let life = lives[node], let apps = life.daemon?.apps else { return }
         task(life) { try? await body(apps) }
         run(for: .seconds(seconds))
@@ -42,14 +43,21 @@ extension ClusterSimulation {
         on node: Int = 0,
         seconds: Int = 40
     ) throws {
+        let app = try Self.shop(version, fields, replicas: replicas)
+        command(on: node, seconds: seconds) { try await $0.create(app) { _ in } }
+    }
+
+    static func shop(_ version: String, _ fields: String = "", replicas: Int? = 3) throws -> App {
         let count = replicas.map { #""replicas": \#($0), "# } ?? ""
         let text = """
             {"name": "shop", "services": [{"name": "web", "image": "shop", \(count)"restart": true,
              "process": {"args": ["\(version)"]}\(fields.isEmpty ? "" : ", " + fields)}]}
             """
-        let app = try AppFile.decode(JSONReader.read(Array(text.utf8), maximumSize: .max))
-        command(on: node, seconds: seconds) { try await $0.create(app) { _ in } }
+        return try AppFile.decode(JSONReader.read(Array(text.utf8), maximumSize: .max))
     }
+
+    /// The app's desired state, as one node knows it.
+    func shop(on node: Int) -> DesiredApp? { lives[node]?.daemon?.reconciler.book.current.apps["shop"] }
 
     /// Of all replicas that run.
     var versions: [String] {

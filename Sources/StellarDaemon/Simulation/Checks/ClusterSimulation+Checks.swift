@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarSimulation
 import StellarState
 import StellarStore
@@ -16,8 +17,8 @@ extension ClusterSimulation {
     static let restTime = Duration.seconds(20)
     /// A replica that runs, and may run only once from now on, stops within this if it cannot have a lease yet.
     private static let leaseTime = Duration.seconds(2)
-    /// A pass removes past turns only if all nodes respond in time, and networks lose packets.
-    private static let turnLimit = Reconciler.period * 2
+    /// Obsolete records are deleted only if all nodes respond in time, and networks lose packets.
+    private static let collectionLimit = Reconciler.period * 2
     /// What a node reports at the very end of that is on its way to the others.
     private static let reportTime = Duration.seconds(1)
     /// A daemon whose disk is idle responds within this.
@@ -52,9 +53,9 @@ extension ClusterSimulation {
         run(for: Self.leaseTime)
         _ = run(within: Self.convergenceLimit) { self.differences().isEmpty }
         run(for: Self.restTime - Self.leaseTime)
-        if hasTurnOfAHalfForgottenApp { passMonths() }
-        _ = run(within: Self.turnLimit) {
-            up.allSatisfy { index in lives[index]?.daemon.map { pastTurns(index, $0) } == [] }
+        if hasRecordOfAHalfPurgedApp { passMonths() }
+        _ = run(within: Self.collectionLimit) {
+            up.allSatisfy { index in lives[index]?.daemon.map { leakedRecords(index, $0) } == [] }
         }
         _ = run(within: Self.reportTime, every: .milliseconds(100)) { self.differences().isEmpty }
         let differences = differences()
@@ -62,12 +63,18 @@ extension ClusterSimulation {
         for index in up { ledger.add(inspect(index)) }
     }
 
-    /// Whether a turn stays until its own node forgets the app's delete, too (``PastTurns``).
-    private var hasTurnOfAHalfForgottenApp: Bool {
+    /// The rollout statuses and placement records in a store, each with its app.
+    private func amendments(in store: ReplicatedStore) -> [(app: String, entry: StoreEntry)] {
+        (store.entries(StoreBucket.rollouts) + store.entries(StoreBucket.placements)).map { entry in
+            (RolloutStatusKey(entry.key)?.app ?? PlacementKey(entry.key)?.replica.app ?? "", entry)
+        }
+    }
+
+    /// Whether a record stays until its own node has purged the app's tombstone too; see `RecordCollector`.
+    private var hasRecordOfAHalfPurgedApp: Bool {
         let stores = up.compactMap { lives[$0]?.daemon?.store }
-        return stores.flatMap { $0.entries(StoreBucket.rollouts) }.contains { turn in
-            let name = AppRecord.app(ofTurn: turn.key.key)
-            let delete = stores.first { $0.node == turn.origin }?.entry(StoreBucket.apps, name)
+        return stores.flatMap(amendments).contains { name, entry in
+            let delete = stores.first { $0.node == entry.origin }?.entry(StoreBucket.apps, name)
             guard let delete, delete.value == nil else { return false }
             return stores.contains { $0.node == delete.origin && $0.entry(StoreBucket.apps, name) == nil }
         }
@@ -85,7 +92,7 @@ extension ClusterSimulation {
         for command in ledger.pending { add(.stuck, "\(command.kind) of \(command.app) at node \(command.node)") }
         // A daemon that started again goes on with the commands of its earlier run.
         let names = daemons.indices.map { node($0).id }
-        for app in first.store.notices(of: names, first.reconciler.book.current).keys.sorted() {
+        for app in first.store.pendingCommands(on: names, first.reconciler.book.current).keys.sorted() {
             add(.stuck, "a command about \(app)")
         }
         let expected = entries(first)
@@ -99,9 +106,9 @@ extension ClusterSimulation {
             found += bookDifferences(index, daemon)
         }
         guard found.isEmpty else { return found }
-        let records = ledger.apps.map { ($0, first.store.record(of: $0)) }
+        let records = ledger.apps.map { ($0, first.store.records(of: $0)) }
         for (app, record) in records { found += recordDifferences(app, record) }
-        let apps = records.compactMap { $0.1?.value.flatMap { try? DesiredApp(encoded: $0) } }
+        let apps = records.compactMap { try? $0.1?.merged() }
         // One that is paused waits for a person.
         for desired in apps where desired.rollout?.state == .running {
             add(.stuck, "the rollout of \(desired.app.name)")
@@ -122,26 +129,27 @@ extension ClusterSimulation {
         let stored = daemon.store.entries(StoreBucket.apps)
         let names = Set(stored.map(\.key.key)).union(book.apps.keys)
         return names.sorted().compactMap { name in
-            let record = daemon.store.record(of: name)
+            let record = daemon.store.records(of: name)
             let (known, held) = (book.versions[name], record?.version)
-            guard known != held || (book.apps[name] == nil) != (record?.value == nil) else { return nil }
+            guard known != held || (book.apps[name] == nil) != (record?.revision.value == nil) else { return nil }
             let inBook = "\(known?.short ?? "nothing")\(book.apps[name] == nil ? ", deleted" : "")"
-            let inStore = "\(held?.short ?? "nothing")\(record?.value == nil ? ", deleted" : "")"
+            let inStore = "\(held?.short ?? "nothing")\(record?.revision.value == nil ? ", deleted" : "")"
             let history = ledger.history(of: name)
             let detail = "\(name) on node \(index): \(inBook) in the book, \(inStore) in the store\(history)"
             return Violation(rule: .book, time: time, detail: detail)
         }
     }
 
-    private func recordDifferences(_ app: String, _ record: AppRecord?) -> [Violation] {
+    private func recordDifferences(_ app: String, _ record: AppRecords?) -> [Violation] {
         let commands = ledger.commands.filter { $0.app == app }
         let held = quarantined(app)
         let kept = commands.filter { !$0.isGone }.compactMap(\.version).filter { version in
-            !held.contains { version.command <= $0 }
+            !held.contains { version <= $0 }
         }.max()
         // An earlier delete, of a node that was away while a later one was forgotten, is as good as none.
         let isEarlierDelete =
-            passed > 0 && record.map { $0.value == nil && $0.version < kept ?? $0.version } ?? false
+            passed > 0
+            && record.map { $0.revision.value == nil && $0.version.command < kept ?? $0.version.command } ?? false
         guard let record, !isEarlierDelete else {
             // A delete that is long known everywhere may be forgotten.
             if passed > 0, commands.contains(where: { $0.mayHaveDeleted(kept) }) { return [] }
@@ -149,7 +157,7 @@ extension ClusterSimulation {
                 [Violation(rule: .lost, time: time, detail: "\(app): there is no record\(ledger.history(of: app))")]
             } ?? []
         }
-        let version = record.version
+        let version = record.version.command
         if let kept, version < kept {
             return [
                 Violation(
@@ -159,21 +167,25 @@ extension ClusterSimulation {
                 )
             ]
         }
-        let desired = record.value.flatMap { try? DesiredApp(encoded: $0) }
+        let desired = try? record.merged()
         guard commands.contains(where: { $0.explains(desired, version) }), desired.map({ ledger.gave($0.app) }) ?? true
         else {
             let content = desired?.app.services.map { "\($0.name) x \($0.replicas) of \($0.image)" } ?? ["deleted"]
             let detail = "\(app): \(version.short), \(content)\(ledger.history(of: app))"
             return [Violation(rule: .foreign, time: time, detail: detail)]
         }
-        return []
+        // After months of partition, one side's records wait in quarantine for an operator.
+        guard let desired, !wasSplitForMonths else { return [] }
+        return ledger.reversals(in: desired, command: version).map {
+            Violation(rule: .reversed, time: time, detail: "\(app): \($0)\(ledger.history(of: app))")
+        }
     }
 
     /// The commands about an app that wait for a person's decision, as one side wrote them in a split that lasted months.
     private func quarantined(_ app: String) -> [AppVersion.Write] {
         guard wasSplitForMonths else { return [] }
         let entries = lives.flatMap { $0?.daemon?.store.snapshot().quarantined ?? [] }.map(\.entry)
-        return entries.filter { $0.key == StoreKey(StoreBucket.apps, app) }.map { AppVersion($0).command }
+        return entries.filter { $0.key == StoreKey(StoreBucket.apps, app) }.map { AppVersion.Write($0) }
     }
 
     private func hostDifferences(_ index: Int, _ apps: [DesiredApp]) -> [Violation] {
@@ -257,20 +269,19 @@ extension ClusterSimulation {
         else {
             return [Violation(rule: .stuck, time: time, detail: "node \(index) does not answer")]
         }
-        return pastTurns(index, daemon) + tableDifferences(index, daemon, inspection)
+        return leakedRecords(index, daemon) + tableDifferences(index, daemon, inspection)
             + answerDifferences(index, daemon, inspection)
     }
 
-    /// A pass removed what earlier commands' rollouts came to.
-    private func pastTurns(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
-        daemon.store.entries(StoreBucket.rollouts).compactMap { turn in
-            let record = daemon.store.record(of: AppRecord.app(ofTurn: turn.key.key))
-            guard record?.turn != turn else { return nil }
-            return Violation(
-                rule: .leak,
-                time: time,
-                detail: "node \(index): a turn of an earlier command, \(turn.key.key)"
-            )
+    /// The statuses of earlier commands, and all records of deleted apps, must have been collected.
+    private func leakedRecords(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
+        amendments(in: daemon.store).compactMap { app, entry in
+            if let revision = daemon.store.value(StoreBucket.apps, app),
+                RolloutStatusKey(entry.key).map({ $0.command == AppVersion.Write(revision) }) ?? true
+            {
+                return nil
+            }
+            return Violation(rule: .leak, time: time, detail: "node \(index): obsolete record \(entry.key.key)")
         }
     }
 
@@ -307,8 +318,8 @@ extension ClusterSimulation {
         }
         for app in ledger.apps {
             let lines = inspection.why[app] ?? []
-            guard let record = daemon.store.record(of: app) else { continue }
-            guard let desired = record.value.flatMap({ try? DesiredApp(encoded: $0) }) else {
+            guard let record = daemon.store.records(of: app) else { continue }
+            guard let desired = try? record.merged() else {
                 if !lines.isEmpty, lines.first?.contains("deleted") != true { add("\(lines)") }
                 continue
             }

@@ -12,7 +12,7 @@ extension ClusterSimulation {
         guard let book = lives[(lost + 1) % count]?.daemon?.reconciler.book else { return }
         var before = book.current.apps
         let slots = before.values.flatMap { $0.slots(on: node(lost).id) }.filter { slot in
-            !slot.service.runsOnce && !slot.service.isGlobal && slot.service.lostAfter > .zero
+            !slot.service.runsOnce && slot.service.reasonToStay == nil && slot.service.lostAfter > .zero
                 && SimulatedHost.canPull(slot.service.image)
         }
         powerOff(lost)

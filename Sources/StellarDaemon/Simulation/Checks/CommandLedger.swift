@@ -1,4 +1,5 @@
 import StellarCore
+import StellarOrchestrator
 import StellarState
 import StellarStore
 
@@ -11,14 +12,15 @@ struct CommandLedger {
             case scale(service: String, replicas: Int)
             case delete
             case restart
-            case rollout(AppCoordinator.RolloutChange)
+            case rollout(AppCommand.RolloutChange)
             case rollback
+            case move(ContainerID, to: String)
         }
 
         enum Outcome {
             case pending
             /// With the version of the record; nil for a command that writes none.
-            case acknowledged(AppVersion?)
+            case acknowledged(AppVersion.Write?)
             case failed(Cause)
             /// The daemon that took it crashed.
             case unknown
@@ -29,23 +31,27 @@ struct CommandLedger {
         var node: Int
         var time: Int64
         var outcome = Outcome.pending
+        /// When the outcome was reported to the client.
+        var endTime = Int64.max
+        /// How its rollout ended, if the client was told.
+        var report: RolloutReport?
         /// The only disk that had its record is gone.
         var isGone = false
         /// The node that took it has an older disk, on which the command may be under way: it goes on with it.
         var mayRepeat = false
 
         /// Whether its record can be a delete that is newer than any acknowledged one, or the newest of those.
-        func mayHaveDeleted(_ newest: AppVersion?) -> Bool {
-            guard version == nil || version?.command == newest?.command else { return false }
+        func mayHaveDeleted(_ newest: AppVersion.Write?) -> Bool {
+            guard version == nil || version == newest else { return false }
             switch kind {
             case .delete: return true
             case .create: return version == nil
-            case .scale, .restart, .rollout, .rollback: return false
+            case .scale, .restart, .rollout, .rollback, .move: return false
             }
         }
 
         /// The version of its record, if it was acknowledged and must be kept.
-        var version: AppVersion? {
+        var version: AppVersion.Write? {
             if case .acknowledged(let version) = outcome { version } else { nil }
         }
 
@@ -59,6 +65,7 @@ struct CommandLedger {
                 case .restart: "restart"
                 case .rollout(let change): "rollout \(change)"
                 case .rollback: "rollback"
+                case .move(let id, let node): "move \(id) to \(node)"
                 }
             let end =
                 switch outcome {
@@ -72,10 +79,10 @@ struct CommandLedger {
         }
 
         /// Whether a record can be its result.
-        func explains(_ desired: DesiredApp?, _ version: AppVersion) -> Bool {
+        func explains(_ desired: DesiredApp?, _ version: AppVersion.Write) -> Bool {
             // After a rollback it is what an earlier command said.
             let isBack = desired.map { !$0.rollbackReason.isEmpty } ?? false
-            if case .acknowledged(let own) = outcome, own?.command != version.command, !mayRepeat, !isBack {
+            if case .acknowledged(let own) = outcome, own != version, !mayRepeat, !isBack {
                 return false
             }
             switch (kind, desired) {
@@ -92,6 +99,19 @@ struct CommandLedger {
             case (.delete, nil): return true
             default: return false
             }
+        }
+    }
+
+    /// The state in which a command's rollout ended.
+    struct RolloutReport: Equatable {
+        var command: AppVersion.Write
+        var revision: String
+        var isPaused: Bool
+
+        init(_ desired: DesiredApp, command: AppVersion.Write) {
+            self.command = command
+            revision = Revision.id(of: desired.app, desired.images)
+            isPaused = desired.rollout != nil
         }
     }
 
@@ -113,6 +133,7 @@ struct CommandLedger {
             case different = "the stores of connected nodes differ"
             case book = "an app book differs from its store"
             case lost = "an acknowledged command is lost"
+            case reversed = "an automatic action reversed an outcome that was reported to a user"
             case foreign = "a record is the result of no command"
             case missing = "a replica that should run does not"
             case surplus = "a container is there that should not be"
@@ -152,8 +173,11 @@ struct CommandLedger {
         return commands.count - 1
     }
 
-    mutating func end(_ number: Int, _ outcome: Command.Outcome) {
-        if case .pending = commands[number].outcome { commands[number].outcome = outcome }
+    mutating func end(_ number: Int, _ outcome: Command.Outcome, at time: Int64 = .max, report: RolloutReport? = nil) {
+        guard case .pending = commands[number].outcome else { return }
+        commands[number].outcome = outcome
+        commands[number].endTime = time
+        commands[number].report = report
     }
 
     mutating func crashed(_ node: Int) {
@@ -163,7 +187,7 @@ struct CommandLedger {
     /// The disk of a node is gone, or replaced by an older one.
     ///
     /// - Parameter isHeld: whether another disk has this version of an app's record, or a newer one.
-    mutating func lostDisk(of node: Int, isHeld: (_ app: String, _ version: AppVersion) -> Bool) {
+    mutating func lostDisk(of node: Int, isHeld: (_ app: String, _ version: AppVersion.Write) -> Bool) {
         for number in commands.indices where commands[number].node == node { commands[number].mayRepeat = true }
         for number in commands.indices {
             guard let version = commands[number].version, !isHeld(commands[number].app, version) else { continue }
@@ -185,6 +209,29 @@ struct CommandLedger {
         }
     }
 
+    /// Describes the reported outcomes that an app's final state contradicts, although no later command explains it.
+    ///
+    /// Outcomes from a node that lost its disk afterwards are left out, because their records may be gone.
+    func reversals(in desired: DesiredApp, command latest: AppVersion.Write) -> [String] {
+        let all = commands.filter { $0.app == desired.app.name }
+        var reversed = all.filter {
+            $0.report?.command == latest && $0.report != RolloutReport(desired, command: latest)
+        }
+        let moves = all.filter { if case .move = $0.kind { true } else { false } }
+        if let move = moves.last, case .move(let id, let node) = move.kind, case .acknowledged = move.outcome {
+            // These may have removed the replica and placed it again.
+            let isExplained = all.contains { other in
+                switch other.kind {
+                case .create, .delete, .rollback, .rollout(.undo): other.endTime >= move.time || other.mayRepeat
+                case .move: other.endTime >= move.time && other.time < move.time
+                case .scale, .restart, .rollout: false
+                }
+            }
+            if !isExplained, desired.assignment[id] ?? node != node { reversed.append(move) }
+        }
+        return reversed.filter { !$0.mayRepeat }.map(\.description)
+    }
+
     var acknowledged: Int { commands.count { $0.version != nil } }
     var interrupted: Int { commands.count { if case .unknown = $0.outcome { true } else { false } } }
     var gone: Int { commands.count(where: \.isGone) }
@@ -198,10 +245,10 @@ struct CommandLedger {
 }
 
 extension AppVersion {
-    /// `1770000012345.0 of n1`, with the turn of its rollout.
-    var short: String { turn.map { "\(command.short), turn \($0.short)" } ?? command.short }
+    var short: String { "\(command.short), status \(status?.short ?? "none"), placements \(placements)" }
 }
 
 extension AppVersion.Write {
-    fileprivate var short: String { "\(stamp.milliseconds).\(stamp.counter) of \(origin)" }
+    /// `1770000012345.0 of n1`
+    var short: String { "\(stamp.milliseconds).\(stamp.counter) of \(origin)" }
 }

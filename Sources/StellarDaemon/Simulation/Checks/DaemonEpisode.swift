@@ -1,5 +1,6 @@
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarSimulation
 import StellarState
 import StellarStore
@@ -178,8 +179,8 @@ extension ClusterSimulation {
     func forgetCommands(of node: Int) {
         ledger.lostDisk(of: node) { app, version in
             lastDaemons.enumerated().contains { index, daemon in
-                guard index != node, let record = daemon?.store.record(of: app) else { return false }
-                return record.version >= version
+                guard index != node, let records = daemon?.store.records(of: app) else { return false }
+                return records.version.command >= version
             }
         }
     }
@@ -188,7 +189,7 @@ extension ClusterSimulation {
     func schedule(_ node: Int, _ schedule: NodeSchedule?) {
         guard let life = up.compactMap({ lives[$0] }).first(where: { $0.daemon != nil }), let daemon = life.daemon
         else { return }
-        task(life) { try? await daemon.apps.setSchedule(of: self.node(node).id, schedule) }
+        task(life) { try? await daemon.apps.maintenance.setSchedule(of: self.node(node).id, schedule) }
     }
 
     /// Ends the process of a container; containerd's event of it can be lost.

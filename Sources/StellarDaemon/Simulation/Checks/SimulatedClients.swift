@@ -1,4 +1,5 @@
 import StellarCore
+import StellarOrchestrator
 import StellarSimulation
 import StellarState
 import StellarStore
@@ -30,7 +31,7 @@ struct SimulatedClients {
             let daemon = life.daemon, let app = apps.randomElement(using: &random)
         else { return }
         let kind: CommandLedger.Command.Kind =
-            switch Int.random(in: focus == .everything ? 0..<8 : -5..<7, using: &random) {
+            switch Int.random(in: focus == .everything ? 0..<9 : -5..<7, using: &random) {
             case -5: .rollout(.pause)
             case -4, -3: .rollout(.resume)
             case -2: .rollout(.undo)
@@ -38,35 +39,64 @@ struct SimulatedClients {
             case 0..<4: .create(newApp(app))
             case 4: .scale(service: "web", replicas: Int.random(in: 1...5, using: &random))
             case 5: .restart
+            case 8:
+                .move(
+                    ContainerID(app: app, service: "db", replica: 0),
+                    to: "n\(Int.random(in: 0..<cluster.count, using: &random))"
+                )
             default: .delete
             }
         let command = CommandLedger.Command(app: app, kind: kind, node: index, time: cluster.time)
         let number = cluster.ledger.begin(command)
         cluster.task(life) {
-            do {
-                cluster.ledger.end(number, .acknowledged(try await Self.give(kind, app, daemon.apps)))
-            } catch {
-                cluster.ledger.end(number, .failed(Cause(of: error)))
+            let outcome: CommandLedger.Command.Outcome
+            do { outcome = .acknowledged(try await Self.give(kind, app, daemon.apps)) } catch {
+                outcome = .failed(Cause(of: error))
             }
+            let report = Self.report(of: kind, outcome, app: app, daemon.apps.context.cache.current)
+            cluster.ledger.end(number, outcome, at: cluster.time, report: report)
         }
+    }
+
+    /// How a command's rollout ended, if the command's result says so.
+    private static func report(
+        of kind: CommandLedger.Command.Kind,
+        _ outcome: CommandLedger.Command.Outcome,
+        app: String,
+        _ cache: AppCache
+    ) -> CommandLedger.RolloutReport? {
+        // A scale does not always wait for the rollout.
+        if case .scale = kind { return nil }
+        guard let desired = cache.apps[app], let command = cache.versions[app]?.command else { return nil }
+        switch outcome {
+        case .acknowledged(command): break
+        case .failed(let error)
+        where error.message.hasSuffix("was rolled back") || error.message.hasPrefix("the rollout of"): break
+        default: return nil
+        }
+        return CommandLedger.RolloutReport(desired, command: command)
     }
 
     private static func give(
         _ kind: CommandLedger.Command.Kind,
         _ app: String,
-        _ apps: AppCoordinator
-    ) async throws -> AppVersion? {
+        _ apps: Orchestrator
+    ) async throws -> AppVersion.Write? {
+        let command: AppCommand
         switch kind {
-        case .create(let app): return try await apps.create(app) { _ in }
-        case .scale(let service, let replicas):
-            return try await apps.scale("\(app).\(service)", to: replicas) { _ in }
-        case .delete: return try await apps.delete(app) { _ in }
-        case .rollout(let change): return try await apps.rollout(app, change) { _ in }
-        case .rollback: return try await apps.rollback(app, to: "") { _ in }
+        case .create(let app): command = .deploy(app)
+        case .scale(let service, let replicas): command = .scale("\(app).\(service)", replicas: replicas)
+        case .delete: command = .delete(app)
+        case .rollout(let change): command = .rollout(app, change)
+        case .rollback: command = try await apps.commands.rollbackCommand(for: app, to: "")
         case .restart:
-            try await apps.restart(app) { _ in }
+            try await apps.restarts.restart(app) { _ in }
+            return nil
+        case .move(let id, let node):
+            _ = try await apps.volumeMover.move(id, to: node, report: { _ in }, copy: { _ in })
             return nil
         }
+        return try await apps.commands.run(command) { _ in }
     }
 
     private mutating func newApp(_ name: String) -> App {
@@ -83,6 +113,7 @@ struct SimulatedClients {
         service.restart = .always
         service.network = Int.random(in: 0..<8, using: &random) != 0
         service.process.args = ["run"]
+        if name == "db" { service.volumes = [Volume(name: "data", destination: "/data")] }
         service.update.maxParallel = Int.random(in: 1...3, using: &random)
         service.lostAfter = .seconds([0, 5, 30].randomElement(using: &random) ?? 30)
         service.runsOnce = Int.random(in: 0..<4, using: &random) == 0

@@ -1,0 +1,77 @@
+import Logging
+import StellarAPI
+import StellarAgent
+import StellarCore
+import StellarOrchestrator
+import StellarState
+import SwiftProtobuf
+
+/// Connects the orchestrator to the real cluster, network and proxy.
+struct ClusterEnvironment: OrchestratorEnvironment {
+    /// A node that does not answer in this time checks its ports when it starts the containers.
+    private static let portCheckTimeout = Duration.seconds(1)
+
+    var cluster: ClusterOperations
+    var network: NodeNetwork
+    var proxy: NodeProxy
+    /// Names the process that is listening on a port of this host.
+    var portHolder: @Sendable (PublishedPort) -> String?
+
+    var proxyPorts: [UInt16] { [proxy.settings.httpPort, proxy.settings.httpsPort].map { UInt16(clamping: $0) } }
+
+    func nodes() async -> [NodeView] { await cluster.nodes() }
+
+    func agent(of node: NodeView) -> any AppNode { RemoteNode(view: node, clients: cluster.clients) }
+
+    func isCutOff() async -> Bool { await network.isCutOff }
+
+    func checkProxySettings(of app: App) async throws { try await proxy.check(app) }
+
+    func firstConflict(with ports: [PublishedPort], on names: Set<String>?) async -> PortConflict? {
+        var cluster = cluster
+        cluster.limit = Self.portCheckTimeout
+        let nodes = await cluster.nodes().filter { names?.contains($0.id) ?? true }
+        let request = PeerNodeTakenPortsRequest.with { $0.ports = ports.map(\.description) }
+        let results = await cluster.everywhere(nodes) {
+            request.response(holder: portHolder).taken
+        } there: {
+            try await $0.takenPorts(request).taken
+        }
+        return results.lazy.compactMap { result in
+            result.value?.first.map { PortConflict(node: result.node.id, port: $0.port, process: $0.program) }
+        }.first
+    }
+}
+
+extension PeerNodeTakenPortsRequest {
+    /// Lists the requested ports that a process on this host is using.
+    func response(holder: (PublishedPort) -> String?) -> PeerNodeTakenPortsResponse {
+        .with { response in
+            response.taken = ports.compactMap { text in
+                guard let port = try? PublishedPort.parse(text), let program = holder(port) else { return nil }
+                return .with {
+                    $0.port = text
+                    $0.program = program
+                }
+            }
+        }
+    }
+}
+
+extension Orchestrator {
+    /// Creates the orchestrator that runs beside an agent.
+    init(agent: Reconciler, environment: any OrchestratorEnvironment, logger: Logger) {
+        self.init(
+            OrchestratorContext(
+                node: agent.node,
+                cache: agent.book,
+                agent: LocalNode(reconciler: agent),
+                environment: environment,
+                jobs: agent.queue,
+                events: agent.events,
+                clock: agent.clock,
+                logger: logger
+            )
+        )
+    }
+}

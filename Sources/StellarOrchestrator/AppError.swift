@@ -1,0 +1,43 @@
+package import StellarState
+
+/// The error of a command about an app.
+package struct AppError: DomainError {
+    package var code: ErrorCode
+    package var message: String
+
+    package init(code: ErrorCode, message: String) {
+        self.code = code
+        self.message = message
+    }
+}
+
+extension AppError {
+    /// Converts any error.
+    init(of error: any Error) {
+        let cause = Cause(of: error)
+        self.init(cause.code, cause.message)
+    }
+
+    package static func notFound(_ name: String) -> AppError { AppError(.notFound, "application \(name) not found") }
+
+    /// - Parameter summary: describes the newer command; nil if this node does not have it yet.
+    static func superseded(_ app: String, by write: AppVersion.Write, summary: String?) -> AppError {
+        AppError(
+            .aborted,
+            "superseded by a newer command\(summary.map { " (\($0))" } ?? "") for \(app) from \(write.origin) at "
+                + "\(WallClock.rfc3339(write.time)) (see: sctl why \(app))"
+        )
+    }
+
+    static func superseded(_ app: String, by write: AppVersion.Write, in cache: AppCache) -> AppError {
+        guard cache.versions[app]?.command == write else { return superseded(app, by: write, summary: nil) }
+        guard let desired = cache.apps[app] else {
+            return AppError(.aborted, "app \(app) was deleted meanwhile, on \(write.origin)")
+        }
+        return superseded(app, by: write, summary: desired.commandText)
+    }
+
+    static func tooManyConflicts(_ app: String) -> AppError {
+        AppError(.aborted, "\(app) keeps being changed from other nodes; try again (see: sctl why \(app))")
+    }
+}

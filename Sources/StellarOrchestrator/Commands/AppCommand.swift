@@ -1,0 +1,216 @@
+package import StellarCore
+package import StellarState
+
+/// A user's request to change an app.
+///
+/// ``apply(to:with:)`` is the only code that knows what a command does. A real run, a dry run and a resume after a crash all
+/// call it. Names are `app`, `app.service` or `app.service.replica`.
+package enum AppCommand: Sendable, Hashable, Codable {
+    /// Creates or replaces an app, and resolves its image tags again. The services in `keepingScaleOf` have no replica count in
+    /// the app file, and keep a count that was set with `scale`.
+    case deploy(App, keepingScaleOf: Set<String> = [])
+    /// Changes an existing app, but keeps its image digests and does not rerun finished replicas.
+    case update(App, keepingScaleOf: Set<String> = [])
+    /// Deploys an earlier revision with its image digests and the current replica counts.
+    case rollback(App, images: [String: String], revision: String)
+    case scale(String, replicas: Int)
+    /// Scales to zero, and remembers the replica counts for `start`.
+    case stop(String)
+    case start(String)
+    case delete(String)
+    /// Adds one replica on a given node, for the original's API.
+    case addReplica(ContainerID, Service, node: String)
+    case rollout(String, RolloutChange)
+
+    package enum RolloutChange: String, Sendable, Hashable, Codable {
+        case pause, resume, undo
+    }
+
+    /// Everything besides the app's current state that determines the result of a command.
+    struct Inputs {
+        /// The digests of ``AppCommand/imagesToResolve(in:)``, by image name.
+        var digests: [String: String]
+        var placement: PlacementInput
+        /// Seconds since 1970.
+        var now: Int64
+        /// Whether the user lacks the role admin.
+        var isRestricted: Bool
+    }
+
+    /// The name that the user gave.
+    private var name: String {
+        switch self {
+        case .deploy(let app, _), .update(let app, _), .rollback(let app, _, _): app.name
+        case .scale(let name, _), .stop(let name), .start(let name), .delete(let name), .rollout(let name, _): name
+        case .addReplica(let id, _, _): id.description
+        }
+    }
+
+    /// The name of the app.
+    package var app: String { String(name.prefix { $0 != "." }) }
+
+    /// The one service that the command is about, if any.
+    var service: String? { Selection(name)?.service }
+
+    var isDeploy: Bool { if case .deploy = self { true } else { false } }
+
+    /// Whether replicas that have exited are started again.
+    var occasion: Occasion {
+        switch self {
+        case .deploy, .rollback, .addReplica: .requested
+        case .update, .scale, .stop, .start, .delete, .rollout: .noticed
+        }
+    }
+
+    /// The command as `sctl why` and `sctl apps history` show it.
+    package func summary(given current: DesiredApp?) -> String {
+        switch self {
+        case .deploy: "create"
+        case .update: "change"
+        case .rollback(_, _, let revision): "rollback to \(revision)"
+        case .scale(_, let replicas):
+            "scale \((try? current?.scalableService(name)).map { "\(app).\($0)" } ?? name) to \(replicas)"
+        case .stop: "stop \(name)"
+        case .start: "start \(name)"
+        case .delete: "delete \(name)"
+        case .addReplica: "create \(name)"
+        case .rollout(_, let change): "rollout \(change.rawValue)"
+        }
+    }
+
+    /// The spec that replaces the app's current one; nil for commands that do not bring a spec.
+    package func spec(given current: DesiredApp?) -> App? {
+        switch self {
+        case .deploy(var app, let services), .update(var app, let services):
+            for name in services.intersection(current?.scaled ?? []) {
+                if let replicas = current?.wantedReplicas(of: name) { app.setReplicas(of: name, to: replicas) }
+            }
+            return app
+        case .rollback(var app, _, _):
+            for service in current?.app.services ?? [] where !service.isGlobal {
+                app.setReplicas(of: service.name, to: service.replicas)
+            }
+            return app
+        case .scale, .stop, .start, .delete, .addReplica, .rollout: return nil
+        }
+    }
+
+    /// Tells the user about services that keep their replica count although the app file does not set it.
+    package func notes(given current: DesiredApp?) -> [String] {
+        zip(spec(given: nil)?.services ?? [], spec(given: current)?.services ?? []).compactMap { given, kept in
+            guard given.replicas != kept.replicas else { return nil }
+            return
+                "\(app).\(kept.name) stays scaled to \(kept.replicas); to change that, write \"replicas\" into the file"
+        }
+    }
+
+    /// The services whose image tags must be resolved to digests first.
+    ///
+    /// Only a deploy resolves a tag again. Other commands resolve only the tags of services that get their first replicas.
+    func imagesToResolve(in current: DesiredApp?) -> [Service] {
+        var services = spec(given: current)?.services ?? []
+        switch self {
+        case .deploy: return services
+        case .update: break
+        case .addReplica(let id, let service, _):
+            services = current?.app.service(named: id.service) == nil ? [service] : []
+        case .scale, .start:
+            guard let current, let counts = try? replicaCounts(in: current) else { return [] }
+            services = current.app.services.compactMap { service in
+                var service = service
+                guard service.replicas == 0, let replicas = counts[service.name] else { return nil }
+                service.replicas = replicas
+                return service
+            }
+        case .rollback, .stop, .delete, .rollout: return []
+        }
+        return services.filter { current?.images[$0.image] == nil }
+    }
+
+    /// Computes the app's state after the command.
+    ///
+    /// For a command with a spec, this is the state at the end of the rollout; see ``DesiredApp/firstBatch(from:_:)``.
+    ///
+    /// - Returns: nil if the app is deleted.
+    /// - Throws: ``AppError`` if the command does not fit the current state, or `PlacementErrors`.
+    func apply(to current: DesiredApp?, with inputs: Inputs) throws -> DesiredApp? {
+        var next = try change(current, with: inputs)
+        next?.command = summary(given: current)
+        next?.isRollbackRequested = self == .rollout(app, .undo)
+        return next
+    }
+
+    private func change(_ current: DesiredApp?, with inputs: Inputs) throws -> DesiredApp? {
+        func existing() throws -> DesiredApp {
+            guard let current else { throw AppError.notFound(app) }
+            return current
+        }
+        func deploy(images: [String: String]) throws -> DesiredApp? {
+            try spec(given: current).map { try DesiredApp(deploying: $0, images: images, over: current, with: inputs) }
+        }
+        switch self {
+        case .deploy: return try deploy(images: inputs.digests)
+        case .rollback(_, let images, _):
+            _ = try existing()
+            return try deploy(images: images)
+        case .update:
+            var next = try deploy(images: try existing().images.merging(inputs.digests) { known, _ in known })
+            next?.scaled = try existing().scaled
+            return next
+        case .scale, .stop, .start: return try resize(try existing(), with: inputs)
+        case .delete:
+            guard let current else { throw AppError.notFound(name) }
+            return try current.deleting(try Selection(parsing: name))
+        case .addReplica(let id, let service, let node):
+            var next = current ?? DesiredApp(app: App(name: app), assignment: Assignment(), createdAt: inputs.now)
+            try next.checkNoRollout()
+            next.addImages(inputs.digests)
+            next.add(id, of: service, on: node)
+            return next
+        case .rollout(_, let change): return try existing().changingRollout(change, inputs.placement)
+        }
+    }
+
+    private func resize(_ current: DesiredApp, with inputs: Inputs) throws -> DesiredApp {
+        var next = current
+        for (service, replicas) in try replicaCounts(in: current).sorted(by: { $0.key < $1.key }) {
+            if case .scale = self { next.scaled.insert(service) }
+            if case .stop = self { next.stopped[service] = current.app.service(named: service)?.replicas }
+            if replicas > 0 { next.stopped[service] = nil }
+            try next.scale(service, to: replicas, inputs.placement)
+        }
+        next.addImages(inputs.digests)
+        return next
+    }
+
+    /// The new replica counts of a `scale`, `stop` or `start`, by service.
+    private func replicaCounts(in current: DesiredApp) throws -> [String: Int] {
+        if case .scale(_, let replicas) = self { return [try current.scalableService(name): replicas] }
+        let isStop = self == .stop(name)
+        guard try Selection(parsing: name).replica == nil else {
+            throw AppError(
+                .invalidArgument,
+                "\(name) is one replica; \(isStop ? "stop" : "start") its service, or scale it"
+            )
+        }
+        try current.checkNoRollout()
+        if let service, current.app.service(named: service) == nil { throw AppError.notFound(name) }
+        var counts: [String: Int] = [:]
+        for candidate in current.app.services where service ?? candidate.name == candidate.name && !candidate.isGlobal {
+            if isStop, candidate.replicas > 0 { counts[candidate.name] = 0 }
+            if !isStop, candidate.replicas == 0 { counts[candidate.name] = current.stopped[candidate.name] }
+        }
+        guard !counts.isEmpty else {
+            throw AppError(.failedPrecondition, "nothing of \(name) \(isStop ? "runs" : "was stopped")")
+        }
+        return counts
+    }
+}
+
+extension Selection {
+    /// - Throws: ``AppError`` with NotFound if the name is not valid.
+    init(parsing name: String) throws {
+        guard let selection = Selection(name) else { throw AppError.notFound(name) }
+        self = selection
+    }
+}

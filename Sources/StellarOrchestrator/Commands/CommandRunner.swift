@@ -1,0 +1,294 @@
+import Logging
+import StellarCore
+package import StellarState
+import StellarStore
+import StellarSystem
+
+/// Runs the commands that users give to this node.
+///
+/// A command fetches the app's latest records, resolves its images, has the scheduler place it, writes a revision, and
+/// dispatches that to the nodes involved. Once the revision is written, the command survives a crash: nodes that were not
+/// reached get it from the store.
+package struct CommandRunner: Sendable {
+    private let context: OrchestratorContext
+    private let rollouts: RolloutController
+    let pending: PendingCommands
+
+    init(context: OrchestratorContext, rollouts: RolloutController) {
+        self.context = context
+        self.rollouts = rollouts
+        pending = PendingCommands(context: context)
+    }
+
+    private var cache: AppCache { context.cache.current }
+    private var checks: CommandChecks { CommandChecks(context: context) }
+    private var images: ImageResolver { ImageResolver(context: context) }
+
+    /// Runs a command and the rollout that it starts. Cancelling the caller does not cancel either.
+    ///
+    /// If an image cannot be pulled, nothing changes. If a replica fails to start, the others go on and the agent retries it. A
+    /// new app is deleted again if none of its replicas started.
+    ///
+    /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
+    /// - Throws: ``AppError``, also if the rollout was rolled back, paused or superseded.
+    @discardableResult
+    package func run(_ command: AppCommand, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write? {
+        // Check before cancelling anything, and again under the lock, against the latest records.
+        try checks.checkAccess(for: command)
+        let isCancelled = try await cancelEarlierCommand(for: command, progress)
+        let requester = Requester.current
+        let record = PendingCommand.Record(
+            command: command,
+            requester: requester.name,
+            isRestricted: !requester.isAdmin
+        )
+        return try await rollouts.watching(command, progress) {
+            try await context.withApp(command.app) {
+                try checks.checkAccess(for: command)
+                if let spec = command.spec(given: cache.apps[command.app]) { try await checks.checkConflicts(of: spec) }
+                switch command {
+                case .delete where isCancelled && cache.apps[command.app] == nil: return nil
+                case .delete: return try await delete(command, progress)
+                case .rollout: return try await commitWithoutScheduling(command).records.version.command
+                default: return try await execute(record, progress)
+                }
+            }
+        }
+    }
+
+    /// Computes the app's state before and after a command, without changing anything.
+    package func dryRun(_ command: AppCommand) async throws -> (before: DesiredApp?, after: DesiredApp?) {
+        let current = await latest(command.app)
+        let known = current?.images ?? [:]
+        // If the registry is unavailable, assume that no tag was pushed again.
+        let digests = try? await images.digests(of: command.imagesToResolve(in: current), in: command.app) { _ in }
+        let inputs = AppCommand.Inputs(
+            digests: digests ?? known,
+            placement: await context.scheduler.input(for: command.app),
+            now: context.clock.unixSeconds,
+            isRestricted: false
+        )
+        return (current, try command.apply(to: current, with: inputs))
+    }
+
+    /// The app's state, after fetching its latest records from the other nodes.
+    package func latest(_ app: String) async -> DesiredApp? {
+        await context.dispatcher.catchUp(app)
+        return cache.apps[app]
+    }
+
+    /// Builds the command that rolls an app back.
+    ///
+    /// - Parameter id: a prefix of the revision's id. If empty, the last revision that worked before the current one.
+    package func rollbackCommand(for name: String, to id: String) async throws -> AppCommand {
+        guard let desired = await latest(name) else { throw AppError.notFound(name) }
+        let current = RevisionIDs(context.store).id(of: desired)
+        let history = AppHistory.items(of: name, in: context.store)
+        let matches =
+            id.isEmpty
+            ? Array(history.drop { $0.id != current }.dropFirst().filter(\.revision.failure.isEmpty).prefix(1))
+            : history.filter { $0.id.hasPrefix(id) }
+        guard let item = matches.first else {
+            let problem = id.isEmpty ? "no earlier version" : "no version \(id) (see: sctl apps history \(name))"
+            throw AppError(.notFound, "\(name) has \(problem)")
+        }
+        guard matches.count == 1 else {
+            throw AppError(
+                .invalidArgument,
+                "\(id) is the beginning of \(matches.map(\.id).joined(separator: " and "))"
+            )
+        }
+        guard item.id != current || desired.rollout != nil else {
+            throw AppError(.failedPrecondition, "\(name) has version \(item.id) already")
+        }
+        return .rollback(item.revision.app, images: item.revision.images, revision: item.id)
+    }
+
+    /// Resumes the commands that an earlier run of the daemon did not finish, until cancelled. A node that lost its disk learns
+    /// of them from the other nodes, so they can turn up at any time.
+    func resumePending() async {
+        let changes = context.store.changes(in: StoreBucket.nodes)
+        let prefix = NodeStatusKeys.commandPrefix(context.node.id)
+        await withDiscardingTaskGroup { group in
+            for command in await pending.interrupted().values { group.addTask { await resume(command) } }
+            for await news in changes {
+                if case .entries(let entries) = news, !entries.contains(where: { $0.key.key.hasPrefix(prefix) }) {
+                    continue
+                }
+                for command in await pending.interrupted().values { group.addTask { await resume(command) } }
+            }
+        }
+    }
+
+    private func resume(_ interrupted: PendingCommand) async {
+        let name = interrupted.command.app
+        let summary = interrupted.command.summary(given: cache.apps[name])
+        context.logger.notice("resuming an interrupted command", metadata: ["app": "\(name)", "command": "\(summary)"])
+        do {
+            try await Requester.$current.withValue(Requester(name: interrupted.record.requester)) {
+                try await context.withApp(name) {
+                    guard await pending.interrupted()[name] == interrupted else { return }
+                    _ = try await execute(interrupted.record) { _ in }
+                }
+            }
+        } catch {
+            context.logger.warning(
+                "the command failed",
+                metadata: ["app": "\(name)", "reason": "\(Cause(of: error).message)"]
+            )
+        }
+    }
+
+    /// Cancels the pulls of a command that holds the app's lock, if `command` would discard its result anyway.
+    ///
+    /// - Returns: whether there was a command to cancel.
+    private func cancelEarlierCommand(
+        for command: AppCommand,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> Bool {
+        let name = command.app
+        if command == .delete(name) { return pending.pulls.end(name) }
+        guard command.isDeploy, let spec = command.spec(given: cache.apps[name]),
+            let earlier = context.store.pendingCommands(on: [context.node.id], cache)[name],
+            earlier.command.spec(given: cache.apps[name]) != spec
+        else { return false }
+        // The earlier command goes on if this one is invalid.
+        do {
+            try await checks.checkConflicts(of: spec)
+            _ = try await images.digests(of: spec.services, in: name, progress)
+        } catch {
+            throw AppError(of: error)
+        }
+        return pending.pulls.end(name, as: "a later create of \(name) replaced this one")
+    }
+
+    // MARK: Commands that start replicas
+
+    private func execute(
+        _ record: PendingCommand.Record,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppVersion.Write {
+        try await pending.publishing(record) {
+            let (previous, desired, records) = try await scheduleAndCommit(record, progress)
+            // The rollout controller dispatches each batch itself.
+            if desired.rollout == nil || desired.rollout == previous?.rollout {
+                let plan = AppPlan(from: previous, to: desired)
+                try await dispatch(records, plan, isNewApp: previous == nil, record.command.occasion, progress)
+            }
+            return records.version.command
+        }
+    }
+
+    private func scheduleAndCommit(
+        _ record: PendingCommand.Record,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> (previous: DesiredApp?, desired: DesiredApp, records: AppRecords) {
+        let (command, name) = (record.command, record.command.app)
+        let start = cache.versions[name]?.command
+        let digests = try await pending.unlessSuperseded(name, since: start) {
+            try await images.digests(of: command.imagesToResolve(in: cache.apps[name]), in: name, progress)
+        }
+        for _ in 0..<AppWriter.maximumAttempts {
+            let (previous, basis) = try cache.basis(name)
+            try pending.checkNotSuperseded(name, since: start)
+            let desired = try await pending.unlessSuperseded(name, since: start) {
+                try await context.scheduler.schedule(name, from: previous, progress) { placement in
+                    let now = context.clock.unixSeconds
+                    let inputs = AppCommand.Inputs(
+                        digests: digests,
+                        placement: placement,
+                        now: now,
+                        isRestricted: record.isRestricted
+                    )
+                    guard let target = try command.apply(to: previous, with: inputs) else {
+                        throw AppError.notFound(name)
+                    }
+                    guard let previous, command.spec(given: previous) != nil else { return target }
+                    return try target.firstBatch(from: previous, placement)
+                }
+            }
+            // An admin may have deployed the app from another node while this command was pulling images.
+            if let previous, !previous.app.hasSameSpecs(as: desired.app) {
+                try Requester.current.checkAccess(toExisting: previous)
+            }
+            let peers = await context.nodes().filter { !$0.isSelf && $0.isAvailable }.map(\.id)
+            try pending.checkNotSuperseded(name, since: start, peers: peers)
+            // Write even if nothing changed: an unreachable node may have a different revision.
+            if let records = try await context.writer.writeRevision(of: name, desired, after: basis) {
+                return (previous, desired, records)
+            }
+        }
+        throw AppError.tooManyConflicts(name)
+    }
+
+    private func dispatch(
+        _ records: AppRecords,
+        _ plan: AppPlan,
+        isNewApp: Bool,
+        _ occasion: Occasion,
+        _ progress: @escaping ProgressHandler
+    ) async throws {
+        let outcome = await context.dispatcher.apply(records, plan, on: Set(plan.nodes), occasion, progress)
+        try context.dispatcher.checkNotSuperseded(outcome, app: records.app)
+        guard let error = SlotFailure.error(outcome.failures, withLog: true) else { return }
+        let hasRun =
+            outcome.failures.count < plan.steps.count { $0.action == .create }
+            || outcome.failures.contains(where: \.hasRun)
+        // While the daemon is stopping, every replica fails; the next start tries again.
+        if isNewApp, !hasRun, !Task.isCancelled, let version = cache.versions[records.app],
+            version.command == records.version.command,
+            let tombstone = try await context.writer.writeRevision(of: records.app, nil, after: version)
+        {
+            _ = await context.dispatcher.apply(tombstone, plan, on: Set(plan.nodes), .noticed) { _ in }
+        }
+        throw error
+    }
+
+    // MARK: Commands that need no new images
+
+    private func commitWithoutScheduling(
+        _ command: AppCommand
+    ) async throws -> (previous: DesiredApp?, desired: DesiredApp?, records: AppRecords) {
+        let name = command.app
+        for _ in 0..<AppWriter.maximumAttempts {
+            let placement = await context.scheduler.input(for: name)
+            try checks.checkAccess(for: command)
+            let cache = cache
+            let inputs = AppCommand.Inputs(
+                digests: [:],
+                placement: placement,
+                now: context.clock.unixSeconds,
+                isRestricted: false
+            )
+            let desired = try command.apply(to: cache.apps[name], with: inputs)
+            // An app that cannot be decoded can still be deleted.
+            let basis = try desired == nil ? cache.versions[name] : cache.basis(name).version
+            if let records = try await context.writer.writeRevision(of: name, desired, after: basis) {
+                return (cache.apps[name], desired, records)
+            }
+        }
+        throw AppError.tooManyConflicts(name)
+    }
+
+    /// Returns when every reachable node has removed its containers.
+    private func delete(_ command: AppCommand, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write {
+        let name = command.app
+        let peers = await context.nodes().filter { !$0.isSelf }.map(\.id)
+        // A tombstone cancels a first deploy that another node is running.
+        if command == .delete(name), cache.apps[name] == nil,
+            context.store.pendingCommands(on: peers, cache)[name] != nil,
+            let tombstone = try await context.writer.writeRevision(of: name, nil, after: cache.versions[name])
+        {
+            return tombstone.version.command
+        }
+        let (previous, desired, records) = try await commitWithoutScheduling(command)
+        let plan = AppPlan(from: previous, to: desired)
+        let nodes = plan.steps.filter { $0.action == .remove }.map(\.node) + (previous?.moves.values.map(\.from) ?? [])
+        let outcome = await context.dispatcher.apply(records, plan, on: Set(nodes), .noticed, progress)
+        try context.dispatcher.checkNotSuperseded(outcome, app: name)
+        if let error = SlotFailure.error(outcome.failures, withLog: false) {
+            throw AppError(error.code, "\(error.message); it is tried again until it is gone")
+        }
+        return records.version.command
+    }
+}

@@ -1,0 +1,121 @@
+import StellarCore
+import StellarState
+
+// The pure steps that commands are made of.
+extension DesiredApp {
+    /// Places a new spec. Replicas stay on their nodes if they can.
+    init(
+        deploying app: App,
+        images: [String: String],
+        over previous: DesiredApp?,
+        with inputs: AppCommand.Inputs
+    ) throws {
+        self.init(
+            app: app,
+            assignment: try Placement.assign(app, to: inputs.placement, keeping: previous?.assignment ?? Assignment()),
+            createdAt: previous?.createdAt ?? inputs.now,
+            images: images
+        )
+        isRestricted = inputs.isRestricted
+        imagesWithVolumes = inputs.placement.imagesWithVolumes.union(previous?.imagesWithVolumes ?? [])
+            .intersection(pinned.services.map(\.image))
+        if let previous {
+            moves = previous.moves.filter { id, _ in assignment[id] != nil && assignment[id] == previous.assignment[id]
+            }
+            stopped = previous.stopped.filter { app.service(named: $0.key)?.replicas == 0 }
+            scaled = previous.scaled.filter { wantedReplicas(of: $0) == previous.wantedReplicas(of: $0) }
+        }
+        countGlobalReplicas()
+    }
+
+    /// The service that `sctl apps scale NAME` refers to. `NAME` may be just the app if it has one service.
+    func scalableService(_ name: String) throws -> String {
+        let selection = try Selection(parsing: name)
+        guard selection.replica == nil else {
+            throw AppError(.invalidArgument, "\(name) is one replica; scale its service")
+        }
+        guard selection.service != nil || app.services.count == 1 else {
+            let names = app.services.map { "\(app.name).\($0.name)" }.joined(separator: ", ")
+            throw AppError(.invalidArgument, "\(name) has several services; say which: \(names)")
+        }
+        guard let service = app.services.first(where: { selection.service ?? $0.name == $0.name }) else {
+            throw AppError.notFound(name)
+        }
+        guard !service.isGlobal else {
+            throw AppError(
+                .failedPrecondition,
+                "\(app.name).\(service.name) has one replica on each node; to change that, remove its \"mode\""
+            )
+        }
+        if let rollout, rollout.state == .paused, rollout.isChanging(service.name) {
+            let reason = rollout.reason.isEmpty ? "" : ": \(rollout.reason)"
+            throw AppError(
+                .failedPrecondition,
+                "the rollout of \(app.name) is paused\(reason); first: sctl apps rollout resume \(app.name), or undo"
+            )
+        }
+        return service.name
+    }
+
+    /// Changes the replica count of one service, and leaves the other services alone.
+    mutating func scale(_ service: String, to replicas: Int, _ input: PlacementInput) throws {
+        setReplicas(of: service, to: replicas)
+        app = try app.validated()
+        // The remaining batches of a rollout reach the new count.
+        guard rollout?.isChanging(service) != true else { return }
+        let placed = try Placement.assign(app, to: input, keeping: assignment)
+        for (id, _) in assignment.entries where id.service == service { assignment[id] = nil }
+        for (id, node) in placed.entries where id.service == service { assignment[id] = node }
+    }
+
+    /// Adds a replica, and adds or replaces its service.
+    mutating func add(_ id: ContainerID, of service: Service, on node: String) {
+        var service = service
+        service.replicas = max(app.service(named: id.service)?.replicas ?? 0, id.replica + 1)
+        if let index = app.services.firstIndex(where: { $0.name == id.service }) {
+            app.services[index] = service
+        } else {
+            app.services.append(service)
+        }
+        assignment[id] = node
+    }
+
+    /// The app without the selected replicas; nil if no service is left.
+    func deleting(_ selection: Selection) throws -> DesiredApp? {
+        guard selection.service != nil else { return nil }
+        try checkNoRollout()
+        var next = self
+        let replicas = assignment.entries.map(\.slot).filter(selection.contains)
+        let idle = Set(stopped(selection).map(\.name))
+        guard !replicas.isEmpty || !idle.isEmpty else { throw AppError.notFound(selection.description) }
+        for id in replicas { next.assignment[id] = nil }
+        next.app.services.removeAll { idle.contains($0.name) }
+        if selection.replica != nil, let service = selection.service {
+            // Deleting the last replica deletes the service (see `services`).
+            let count = next.assignment.entries.count { $0.slot.service == service }
+            if count > 0 { next.setReplicas(of: service, to: count) }
+        }
+        return next.services.isEmpty ? nil : next
+    }
+
+    func changingRollout(_ change: AppCommand.RolloutChange, _ input: PlacementInput) throws -> DesiredApp {
+        guard rollout != nil else { throw AppError(.failedPrecondition, "no rollout of \(app.name) is under way") }
+        var next = self
+        switch change {
+        case .pause: next.rollout?.set(.paused, because: "")
+        case .resume: next.rollout?.set(.running, because: "")
+        case .undo: next = try rollback(input, broken: [], because: "it was undone")
+        }
+        return next
+    }
+
+    /// Refuses to add or remove replicas during a rollout, because the next batch or a rollback would undo the change.
+    func checkNoRollout() throws {
+        guard rollout != nil else { return }
+        throw AppError(
+            .failedPrecondition,
+            "\(app.name) is changing to a new version; wait until it has (see: sctl why \(app.name)), or first: "
+                + "sctl apps rollout undo \(app.name)"
+        )
+    }
+}

@@ -1,0 +1,146 @@
+import StellarCore
+package import StellarState
+import StellarStorage
+import StellarStore
+import StellarSystem
+
+/// A command that is still pulling images and has not written its revision yet.
+///
+/// The node that runs it publishes this record, so that other nodes can show and cancel the command, and so that the node can
+/// resume it after a crash.
+package struct PendingCommand: Sendable, Hashable {
+    struct Record: StoredValue {
+        var command: AppCommand
+        /// See ``Requester/name``.
+        var requester = ""
+        /// Whether the requester lacks the role admin.
+        var isRestricted = false
+    }
+
+    var record: Record
+    /// The node that runs the command.
+    package var node: String
+    /// Orders the command against the app's revisions.
+    package var write: AppVersion.Write
+
+    package var command: AppCommand { record.command }
+
+    init?(_ entry: StoreEntry) {
+        guard let node = NodeStatusKeys.node(ofCommand: entry.key.key), let record = entry.value.flatMap({ Record($0) })
+        else { return nil }
+        self.record = record
+        self.node = node
+        write = AppVersion.Write(entry)
+    }
+
+    /// Whether the app has a later revision, written by this command or by another.
+    func isObsolete(in cache: AppCache) -> Bool { cache.versions[command.app].map { $0.command > write } ?? false }
+}
+
+extension StorePort {
+    /// The latest pending command for each app, among those that `nodes` are running.
+    package func pendingCommands(on nodes: some Sequence<String>, _ cache: AppCache) -> [String: PendingCommand] {
+        let commands = nodes.flatMap { entries(StoreBucket.nodes, prefix: NodeStatusKeys.commandPrefix($0)) }
+            .compactMap(PendingCommand.init).filter { !$0.isObsolete(in: cache) }
+        return Dictionary(commands.map { ($0.command.app, $0) }) { $0.write < $1.write ? $1 : $0 }
+    }
+}
+
+/// Publishes this node's pending commands, and detects when a newer command supersedes one.
+struct PendingCommands: Sendable {
+    /// Commands that finish sooner than this are never published.
+    private static let publishDelay = Duration.milliseconds(200)
+
+    let context: OrchestratorContext
+    /// The image lookups and pulls of each app's command, which a later delete or deploy on this node cancels.
+    let pulls = CancellableTasks<String>()
+
+    private var store: any StorePort { context.store }
+
+    /// Runs `body`, and publishes the command if it takes a while to write its revision.
+    func publishing<Result: Sendable>(
+        _ record: PendingCommand.Record,
+        _ body: @escaping @Sendable () async throws -> Result
+    ) async throws -> Result {
+        let name = record.command.app
+        let key = NodeStatusKeys.commandKey(context.node.id, name)
+        let basis = context.cache.current.versions[name]?.command
+        return try await pulls.during(name) {
+            let result = await withTaskGroup(of: Void.self) { group in
+                group.addTask {
+                    guard (try? await context.clock.sleep(for: Self.publishDelay)) != nil,
+                        context.cache.current.versions[name]?.command == basis
+                    else { return }
+                    _ = try? await store.write([StoreChange(key, record.encoded)])
+                }
+                defer { group.cancelAll() }
+                do { return Swift.Result<Result, any Error>.success(try await body()) } catch { return .failure(error) }
+            }
+            // If the daemon is stopping, the record stays and the next start resumes the command.
+            if !Task.isCancelled, store.value(key.bucket, key.key) != nil { await delete([key]) }
+            return try result.get()
+        }
+    }
+
+    /// This node's published commands that are not running, because the daemon crashed or lost its disk.
+    ///
+    /// Also deletes the obsolete ones. They would look current again once the store purges a deleted app's tombstone.
+    func interrupted() async -> [String: PendingCommand] {
+        let cache = context.cache.current
+        let obsolete = store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.commandPrefix(context.node.id)).filter {
+            PendingCommand($0).map { $0.isObsolete(in: cache) && !pulls.isRunning($0.command.app) } ?? false
+        }
+        if !obsolete.isEmpty { await delete(obsolete.map(\.key)) }
+        return store.pendingCommands(on: [context.node.id], cache).filter { !pulls.isRunning($0.key) }
+    }
+
+    /// Throws if the command that this node is running for an app must not write its revision any more.
+    ///
+    /// A delete supersedes every command. A deploy replaces the whole spec, so any later command supersedes it. The other
+    /// commands are simply applied to the newer state.
+    ///
+    /// - Parameters:
+    ///   - start: the app's latest command when this one began.
+    ///   - peers: the nodes whose pending deploys count too.
+    func checkNotSuperseded(_ name: String, since start: AppVersion.Write?, peers: [String] = []) throws {
+        let cache = context.cache.current
+        let key = NodeStatusKeys.commandKey(context.node.id, name)
+        let own = store.value(key.bucket, key.key).flatMap(PendingCommand.init)
+        let deploy = own?.command.isDeploy == true ? own : nil
+        if let latest = cache.versions[name]?.command,
+            latest != start && cache.apps[name] == nil || deploy?.isObsolete(in: cache) == true
+        {
+            throw AppError.superseded(name, by: latest, in: cache)
+        }
+        if let deploy, let other = store.pendingCommands(on: peers, cache)[name], other.command.isDeploy,
+            other.write > deploy.write
+        {
+            throw AppError.superseded(name, by: other.write, summary: other.command.summary(given: nil))
+        }
+    }
+
+    /// Runs a slow step that changes nothing, and cancels it as soon as the command is superseded.
+    func unlessSuperseded<Result: Sendable>(
+        _ name: String,
+        since start: AppVersion.Write?,
+        _ body: @escaping @Sendable () async throws -> Result
+    ) async throws -> Result {
+        let changes = context.cache.changes()
+        return try await pulls.run(name, isEndedAs: "app \(name) was deleted meanwhile") {
+            try await withThrowingTaskGroup(of: Result.self) { group in
+                group.addTask { try await body() }
+                group.addTask {
+                    for await names in changes where names.contains(name) { try checkNotSuperseded(name, since: start) }
+                    throw CancellationError()
+                }
+                defer { group.cancelAll() }
+                guard let result = try await group.next() else { throw CancellationError() }
+                return result
+            }
+        }
+    }
+
+    private func delete(_ keys: [StoreKey]) async {
+        _ = try? await store.write(keys.map { StoreChange($0, nil) }, durability: .lazy) { _ in }
+    }
+}

@@ -1,0 +1,92 @@
+package import StellarCore
+package import StellarState
+import StellarSystem
+
+/// Restarts replicas. This does not change the desired state.
+package struct ReplicaRestarter: Sendable {
+    /// Extra time for the result of a health check to arrive from another node.
+    private static let reportTimeout = Duration.seconds(5)
+
+    let context: OrchestratorContext
+
+    /// Replaces the container of a replica on this node.
+    package func replaceContainer(_ id: ContainerID) async throws {
+        try await context.withApp(id.app) { try await context.agent.replaceContainer(id) }
+    }
+
+    /// Restarts an app, a service or a replica on the reachable nodes.
+    ///
+    /// Replicas restart in batches, and each batch waits until the previous one is healthy. After a failure, the remaining
+    /// replicas are left running.
+    package func restart(_ name: String, _ progress: @escaping ProgressHandler) async throws {
+        let selection = try Selection(parsing: name)
+        try await context.withApp(selection.app) {
+            let desired = try context.cache.current.desired(selection.app)
+            let selected = desired.assignment.entries.map(\.slot).filter(selection.contains)
+            guard !selected.isEmpty else {
+                guard let stopped = desired.stopped(selection).first else { throw AppError.notFound(name) }
+                let service = "\(desired.app.name).\(stopped.name)"
+                throw AppError(
+                    .failedPrecondition,
+                    "\(service) has 0 replicas; to start some: sctl apps scale \(service) 1"
+                )
+            }
+            var failures: [SlotFailure] = []
+            for batch in Self.batches(of: selected).map({ $0.sorted() }) {
+                if let failed = failures.first {
+                    let message = "not restarted, because of \(failed.id): \(failed.reason)"
+                    for id in batch {
+                        progress(
+                            SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .waiting, message: message)
+                        )
+                    }
+                    continue
+                }
+                failures = await context.dispatcher.restart(batch, on: desired.assignment, progress)
+                if failures.isEmpty { failures = await waitUntilHealthy(batch, of: desired) }
+            }
+            if let error = SlotFailure.error(failures, withLog: true) { throw error }
+        }
+    }
+
+    /// Each batch has at most half of a service's replicas, so a restart takes at most three batches.
+    static func batches(of ids: [ContainerID]) -> [Set<ContainerID>] {
+        var batches: [Set<ContainerID>] = []
+        for replicas in Dictionary(grouping: ids, by: \.service).values {
+            let size = max(1, replicas.count / 2)
+            for (position, id) in replicas.sorted().enumerated() {
+                if position / size == batches.count { batches.append([]) }
+                batches[position / size].insert(id)
+            }
+        }
+        return batches
+    }
+
+    /// - Returns: the replicas that did not become healthy in time.
+    private func waitUntilHealthy(_ ids: [ContainerID], of desired: DesiredApp) async -> [SlotFailure] {
+        let clock = context.clock
+        let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
+        // Only the replica's node knows the timings of an image's own health check, so assume the defaults.
+        let checks = ids.map { desired.app.service(named: $0.service)?.healthCheck ?? HealthCheck(probe: .none) }
+        let limit = checks.map { $0.startPeriod + $0.interval * $0.retries + $0.timeout }.max() ?? .zero
+        let end = clock.now + limit + Self.reportTimeout
+        while true {
+            let statuses = ids.compactMap { id -> (id: ContainerID, status: ReplicaStatus)? in
+                guard let node = desired.assignment[id], available.contains(node) else { return nil }
+                return context.store.fact(of: id, on: node).map { (id, $0) }
+            }
+            if clock.now >= end || !statuses.contains(where: { $0.status.health == .known(.starting) }) {
+                return statuses.filter { $0.status.health ?? .known(.healthy) != .known(.healthy) }.map { id, status in
+                    let hint =
+                        status.health == .known(.starting) ? "; raise start_period if it needs longer to start" : ""
+                    return SlotFailure(
+                        id: id,
+                        code: .aborted,
+                        reason: "it is not healthy: \(status.healthReason ?? "")\(hint)"
+                    )
+                }
+            }
+            guard (try? await clock.sleep(for: .milliseconds(100))) != nil else { return [] }
+        }
+    }
+}

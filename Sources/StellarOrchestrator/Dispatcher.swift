@@ -1,0 +1,107 @@
+import StellarCore
+import StellarState
+import StellarStore
+
+/// Calls the agents of several nodes at once. An unreachable node delays nothing: it gets the records from the store later.
+struct Dispatcher {
+    let context: OrchestratorContext
+
+    /// Fetches an app's records from the reachable nodes, so that a command builds on every command that finished before it.
+    func catchUp(_ app: String) async {
+        await context.agent.waitForInitialSync()
+        context.cache.refresh(app)
+        let known = context.cache.current.versions[app]
+        let peers = await context.nodes().filter(\.isReachable)
+        let entries = await withTaskGroup(of: [StoreEntry].self) { group in
+            for peer in peers {
+                group.addTask { await context.agent(of: peer).records(of: app, newerThan: known)?.entries ?? [] }
+            }
+            return await group.reduce(into: Set<StoreEntry>()) { $0.formUnion($1) }
+        }
+        guard !entries.isEmpty else { return }
+        // The store would reject the same entries if they came by gossip.
+        try? await context.store.take(entries.sorted { ($0.stamp, $0.origin) > ($1.stamp, $1.origin) })
+        context.cache.refresh(app)
+    }
+
+    /// Has `nodes` apply an app's records, and waits for their replicas.
+    func apply(
+        _ records: AppRecords,
+        _ plan: AppPlan,
+        on nodes: Set<String>,
+        _ occasion: Occasion,
+        _ progress: @escaping ProgressHandler
+    ) async -> AppOutcome {
+        let replicas = Dictionary(uniqueKeysWithValues: nodes.map { ($0, plan.slots(on: $0)) })
+        return await call(replicas, progress) { _, agent, progress in
+            try await agent.apply(records, occasion, progress)
+        } ifUnreachable: { id, node in
+            guard plan.steps.contains(where: { $0.action == .remove && $0.slot.id == id && $0.node == node.id }) else {
+                return SlotProgress(id: id, node: node.id, state: .waiting, message: node.whatWaits)
+            }
+            let message = "\(node.id) removes it when it is reachable again: \(node.standing)"
+            return SlotProgress(id: id, node: node.id, state: .deleting, message: message)
+        }
+    }
+
+    /// Restarts replicas on the nodes that `assignment` gives them.
+    func restart(
+        _ ids: [ContainerID],
+        on assignment: Assignment,
+        _ progress: @escaping ProgressHandler
+    ) async -> [SlotFailure] {
+        await call(Dictionary(grouping: ids) { assignment[$0] ?? "" }, progress) { ids, agent, progress in
+            try await agent.restart(ids, progress)
+        } ifUnreachable: { id, node in
+            SlotProgress(id: id, node: node.id, state: .waiting, message: "not restarted: \(node.standing)")
+        }.failures
+    }
+
+    /// Throws if a node had a later command than the one that was dispatched.
+    func checkNotSuperseded(_ outcome: AppOutcome, app: String) throws {
+        if let newer = outcome.superseded { throw AppError.superseded(app, by: newer, in: context.cache.current) }
+    }
+
+    private func call(
+        _ replicasByNode: [String: [ContainerID]],
+        _ progress: @escaping ProgressHandler,
+        _ body: @escaping @Sendable ([ContainerID], any AppNode, @escaping ProgressHandler) async throws -> AppOutcome,
+        ifUnreachable report: @escaping @Sendable (ContainerID, NodeView) -> SlotProgress
+    ) async -> AppOutcome {
+        let nodes = await context.nodes()
+        return await withTaskGroup(of: AppOutcome.self) { group in
+            for (name, ids) in replicasByNode.sorted(by: { $0.key < $1.key }) {
+                group.addTask {
+                    var node = nodes.first { $0.id == name } ?? .unknown(name)
+                    do {
+                        if node.isAvailable {
+                            let outcome = try await body(ids, context.agent(of: node)) { progress($0.at(name)) }
+                            // Without this, `sctl` could show stale statuses right after the command.
+                            try? await context.store.take(outcome.statuses)
+                            return outcome
+                        }
+                    } catch let error as NodeUnreachable {
+                        node = node.unanswered(error.reason.message)
+                    } catch {
+                        return AppOutcome(failures: ids.map { SlotFailure($0, error) })
+                    }
+                    for id in ids { progress(report(id, node)) }
+                    return AppOutcome()
+                }
+            }
+            return await group.reduce(into: AppOutcome()) { total, outcome in
+                total.failures += outcome.failures
+                total.superseded = [total.superseded, outcome.superseded].compactMap { $0 }.max()
+            }
+        }
+    }
+}
+
+extension SlotProgress {
+    /// Fills in the node if the agent left it out.
+    func at(_ node: String) -> SlotProgress {
+        var progress = self
+        if progress.node.isEmpty { progress.node = node }
+        return progress
+    }
+}

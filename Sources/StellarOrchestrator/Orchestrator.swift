@@ -1,0 +1,157 @@
+package import Logging
+package import StellarCore
+package import StellarState
+package import StellarSystem
+
+/// Decides what runs where. Every node has one, and only orchestrators write desired state.
+package struct Orchestrator: Sendable {
+    package let context: OrchestratorContext
+    package let commands: CommandRunner
+    package let restarts: ReplicaRestarter
+    package let volumeMover: VolumeMover
+    package let maintenance: NodeMaintenance
+    private let rollouts: RolloutController
+
+    package init(_ context: OrchestratorContext) {
+        self.context = context
+        rollouts = RolloutController(context: context)
+        commands = CommandRunner(context: context, rollouts: rollouts)
+        restarts = ReplicaRestarter(context: context)
+        volumeMover = VolumeMover(context: context)
+        maintenance = NodeMaintenance(context: context)
+    }
+
+    /// Runs the controllers until cancelled.
+    package func run() async {
+        await waitForPeers()
+        await withDiscardingTaskGroup { group in
+            group.addTask { await commands.resumePending() }
+            group.addTask { await rollouts.run() }
+            group.addTask { await Rescheduler(context: context, volumeMoves: volumeMover.active).run() }
+            group.addTask { await RecordCollector(context: context).run() }
+        }
+    }
+
+    /// Waits up to ten seconds for a first sync. A disk restored from a backup may list work that finished long ago.
+    private func waitForPeers() async {
+        let (store, clock) = (context.store, context.clock)
+        let end = clock.now + .seconds(10)
+        while !store.hasExchanged, clock.now < end, store.machines.contains(where: { $0 != context.node.id }) {
+            guard (try? await clock.sleep(for: .milliseconds(100))) != nil else { return }
+        }
+    }
+}
+
+/// The rest of the cluster and of this host, as the orchestrator sees them.
+package protocol OrchestratorEnvironment: Sendable {
+    /// All nodes that gossip knows, with this node first.
+    func nodes() async -> [NodeView]
+    /// A client for another node's agent.
+    func agent(of node: NodeView) -> any AppNode
+    /// Whether this node has lost its own network link, in which case the other nodes have not failed.
+    func isCutOff() async -> Bool
+    /// The proxy's HTTP and HTTPS ports.
+    var proxyPorts: [UInt16] { get }
+    /// Throws if the proxy would reject the app's settings.
+    func checkProxySettings(of app: App) async throws
+    /// Finds a process that already listens on one of these ports.
+    ///
+    /// - Parameter nodes: the nodes to check; nil checks all.
+    func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) async -> PortConflict?
+}
+
+/// A port that an app wants to publish, and that another process on the host is using.
+package struct PortConflict: Sendable, Hashable {
+    var node: String
+    var port: String
+    var process: String
+
+    package init(node: String, port: String, process: String) {
+        self.node = node
+        self.port = port
+        self.process = process
+    }
+}
+
+/// The dependencies that all parts of the orchestrator share.
+package struct OrchestratorContext: Sendable {
+    package let node: Node
+    package let cache: LiveAppCache
+    let agent: any LocalAppNode
+    let environment: any OrchestratorEnvironment
+    /// Runs commands, so that they finish even if the client disconnects.
+    let jobs: JobQueue
+    let events: EventLog
+    let clock: HostClock
+    let logger: Logger
+    /// Per-app lock: commands on this node run one at a time.
+    private let locks = KeyedLock<String>()
+
+    package init(
+        node: Node,
+        cache: LiveAppCache,
+        agent: any LocalAppNode,
+        environment: any OrchestratorEnvironment,
+        jobs: JobQueue,
+        events: EventLog,
+        clock: HostClock,
+        logger: Logger
+    ) {
+        self.node = node
+        self.cache = cache
+        self.agent = agent
+        self.environment = environment
+        self.jobs = jobs
+        self.events = events
+        self.clock = clock
+        self.logger = logger
+    }
+
+    package var store: any StorePort { cache.store }
+    var scheduler: Scheduler { Scheduler(context: self) }
+    var dispatcher: Dispatcher { Dispatcher(context: self) }
+    var writer: AppWriter { AppWriter(context: self) }
+
+    package func nodes() async -> [NodeView] { await environment.nodes() }
+
+    func agent(of view: NodeView) -> any AppNode { view.id == node.id ? agent : environment.agent(of: view) }
+
+    /// Runs `body` under the app's lock, after fetching the app's latest records. Cancelling the caller does not cancel it.
+    ///
+    /// - Throws: ``AppError``.
+    func withApp<Result: Sendable>(
+        _ app: String,
+        _ body: @escaping @Sendable () async throws -> Result
+    ) async throws -> Result {
+        do {
+            return try await jobs.perform {
+                try await locks.withUncancelledLock(app) {
+                    try await agent.holding(app) {
+                        await dispatcher.catchUp(app)
+                        return try await body()
+                    }
+                }
+            }
+        } catch {
+            throw AppError(of: error)
+        }
+    }
+}
+
+extension AppCache {
+    /// - Throws: ``AppError`` with NotFound.
+    package func desired(_ name: String) throws -> DesiredApp {
+        guard let desired = apps[name] else { throw AppError.notFound(name) }
+        return desired
+    }
+
+    /// The state that a write builds on.
+    ///
+    /// - Throws: ``AppError`` if the app's records cannot be decoded, because a write would discard their contents.
+    func basis(_ name: String) throws -> (app: DesiredApp?, version: AppVersion?) {
+        if let reason = undecodable[name] {
+            throw AppError(.failedPrecondition, "cannot decode the stored record of \(name): \(reason)")
+        }
+        return (apps[name], versions[name])
+    }
+}

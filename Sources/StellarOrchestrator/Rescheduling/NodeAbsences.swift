@@ -1,0 +1,51 @@
+import StellarCore
+import StellarState
+import StellarSystem
+
+/// Tracks how long each node has been down or up, as seen since this daemon started.
+struct NodeAbsences: Sendable {
+    typealias Instant = ContinuousClock.Instant
+
+    /// A node that this daemon has never seen counts as down only this long after the start. After a power failure, some
+    /// machines take minutes longer to boot than others.
+    static let startGrace = Duration.seconds(300)
+
+    private struct Period: Sendable {
+        var isUnavailable: Bool
+        var since: Instant
+    }
+
+    private let start: Instant
+    private var periods: [String: Period] = [:]
+
+    init(now: Instant) {
+        start = now
+    }
+
+    /// - Parameter troubled: nodes that are up but cannot run containers.
+    mutating func update(_ nodes: [NodeView], troubled: Set<String>, now: Instant) {
+        for node in nodes {
+            let isUnavailable = !node.isAvailable || troubled.contains(node.id)
+            guard periods[node.id]?.isUnavailable != isUnavailable else { continue }
+            let isUnseen = isUnavailable && periods[node.id] == nil && node.status == .unknown
+            periods[node.id] = Period(
+                isUnavailable: isUnavailable,
+                since: isUnseen ? start + Self.startGrace : isUnavailable ? now - node.lastSeen : now
+            )
+        }
+        if periods.count > nodes.count {
+            let known = Set(nodes.map(\.id))
+            periods = periods.filter { known.contains($0.key) }
+        }
+    }
+
+    /// How long a node has been down; nil if it is up.
+    func absence(of node: String, now: Instant) -> Duration? {
+        periods[node].flatMap { $0.isUnavailable ? now - $0.since : nil }
+    }
+
+    /// How long a node has been up without interruption.
+    func presence(of node: String, now: Instant) -> Duration {
+        periods[node].map { $0.isUnavailable ? .zero : now - $0.since } ?? .zero
+    }
+}

@@ -1,0 +1,134 @@
+package import StellarCore
+package import StellarState
+import StellarStore
+import StellarSystem
+
+/// Cordons and drains nodes, and rebalances replicas. The ``Rescheduler`` carries out the resulting moves.
+package struct NodeMaintenance: Sendable {
+    /// A replica on a node that is being drained or inspected.
+    package struct Replica: Sendable, Hashable {
+        package var id: ContainerID
+        /// The node that it is moving to.
+        package var target: String?
+        /// Why it cannot be moved automatically.
+        package var reasonToStay: String?
+        /// What the move is waiting for.
+        package var status = ""
+    }
+
+    /// A move that ``rebalance(_:isDryRun:)`` started or would start.
+    package struct Rebalanced: Sendable, Hashable {
+        package var id: ContainerID
+        package var from: String
+        package var to: String
+    }
+
+    let context: OrchestratorContext
+
+    /// - Parameter schedule: nil uncordons the node.
+    package func setSchedule(of node: String, _ schedule: NodeSchedule?) async throws {
+        try await checkExists(node)
+        guard context.store.schedule(of: node) != schedule else { return }
+        let change = StoreChange(NodeStatusKeys.scheduleKey(node), schedule.map { Array($0.rawValue.utf8) })
+        try await context.store.write([change])
+    }
+
+    /// The replicas that a node runs or should run.
+    package func replicas(on node: String) async throws -> [Replica] {
+        try await checkExists(node)
+        let (nodes, apps) = (await context.nodes(), context.cache.current.apps)
+        var found: [Replica] = []
+        for (app, desired) in apps.sorted(by: { $0.key < $1.key }) {
+            // A replica that stops first has not moved until it is ready on its new node.
+            let leaving = desired.moves.filter { $0.value.from == node && $0.value.reason == .drained }.keys
+            let ids = Set(desired.ids(on: node) + desired.assignment.slots(on: node)).union(leaving).sorted()
+            guard !ids.isEmpty else { continue }
+            let (placed, input) = (desired.placed, context.scheduler.input(for: app, nodes: nodes))
+            for id in ids {
+                guard let service = placed.service(of: id) else { continue }
+                var replica = Replica(id: id, reasonToStay: service.reasonToStay)
+                if let target = desired.assignment[id], target != node {
+                    replica.target = target
+                    replica.status = context.store.fact(of: id, on: target)?.summary ?? "waiting"
+                } else if replica.reasonToStay == nil, desired.nodes(for: [id], of: service, input).isEmpty {
+                    replica.status = "no other node has room for it"
+                } else if desired.rollout?.state == .running {
+                    replica.status = "it waits for the rollout of \(app)"
+                }
+                found.append(replica)
+            }
+        }
+        guard nodes.contains(where: { $0.id == node && $0.isReachable }) else { return found }
+        let listed = Set(found.map(\.id))
+        let stopping = context.store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.prefix(node) + "slots/")
+            .compactMap { NodeStatusKeys.slot($0.key.key)?.id }.filter { !listed.contains($0) }
+        return found + stopping.map { Replica(id: $0, target: apps[$0.app]?.assignment[$0], status: "it still stops") }
+    }
+
+    /// Moves replicas from busy nodes to idle ones. This never happens automatically, because each move restarts a replica.
+    ///
+    /// - Parameter name: an app, or empty for all apps.
+    package func rebalance(_ name: String, isDryRun: Bool) async throws -> [Rebalanced] {
+        let (nodes, cache) = (await context.nodes(), context.cache.current)
+        if !name.isEmpty { _ = try cache.desired(name) }
+        var apps = cache.apps
+        var moved: [Rebalanced] = []
+        for (app, desired) in cache.apps.sorted(by: { $0.key < $1.key }) where name.isEmpty || name == app {
+            guard desired.rollout == nil, desired.movesUnderWay.isEmpty, let version = cache.versions[app] else {
+                continue
+            }
+            var input = context.scheduler.input(for: app, nodes: nodes)
+            input.load = apps.values.load(without: app)
+            let next = desired.rebalanced(input, now: context.clock.unixSeconds)
+            guard next != desired else { continue }
+            if !isDryRun, try await context.writer.writePlacements(of: next, after: version) == nil { continue }
+            apps[app] = next
+            moved += next.movesUnderWay.keys.sorted().map { id in
+                Rebalanced(id: id, from: desired.assignment[id] ?? "", to: next.assignment[id] ?? "")
+            }
+        }
+        return moved
+    }
+
+    private func checkExists(_ node: String) async throws {
+        let isKnown = await context.nodes().contains { $0.id == node } || context.store.machines.contains(node)
+        guard isKnown else { throw AppError(.notFound, "there is no node \(node)") }
+    }
+}
+
+extension DesiredApp {
+    /// Starts moves to less loaded nodes until no move improves the balance.
+    func rebalanced(_ input: PlacementInput, now: Int64) -> DesiredApp {
+        var next = self
+        for service in app.services where service.reasonToStay == nil {
+            // If replicas stop first, move only a few, so that the others keep serving.
+            var budget = service.startsFirst ? Int.max : service.update.maxParallel
+            while budget > 0, let (id, node) = next.bestMove(of: service, input) {
+                next.startMove(of: id, to: node, .rebalanced, now: now, stopsFirst: !service.startsFirst)
+                budget -= 1
+            }
+        }
+        return next
+    }
+
+    /// A replica on the busiest node for which a less loaded node has room, and that node.
+    private func bestMove(of service: Service, _ input: PlacementInput) -> (ContainerID, String)? {
+        let settled = assignment.entries.filter { $0.slot.service == service.name && moves[$0.slot]?.isOver ?? true }
+        let sources = Dictionary(settled.map { ($0.node, $0.slot) }) { _, last in last }.map { node, id in
+            (load: load(of: node, service, input, adding: 0), node: node, id: id)
+        }
+        for source in sources.sorted(by: { ($0.load.0, $0.load.1, $0.node) > ($1.load.0, $1.load.1, $1.node) }) {
+            guard let target = nodes(for: [source.id], of: service, input)[source.id], target != source.node else {
+                continue
+            }
+            if load(of: target, service, input, adding: 1) < source.load { return (source.id, target) }
+        }
+        return nil
+    }
+
+    /// A node's number of replicas of the service, and of all apps.
+    private func load(of node: String, _ service: Service, _ input: PlacementInput, adding extra: Int) -> (Int, Int) {
+        let own = assignment.slots(on: node)
+        return (own.count { $0.service == service.name } + extra, own.count + (input.load?[node]?.slots ?? 0) + extra)
+    }
+}

@@ -1,0 +1,227 @@
+import Logging
+import StellarCore
+import StellarState
+import StellarSystem
+
+/// Moves replicas off nodes that have failed or are being drained. ``ReschedulePlanner`` decides; this type observes and writes.
+///
+/// Every node runs one. An app's leader (``AppLeaders``) acts at once, and each later node in the ranking acts only if the work is
+/// still undone some seconds later.
+struct Rescheduler {
+    private typealias Instant = ContinuousClock.Instant
+
+    private struct Replica: Hashable {
+        var id: ContainerID
+        var node: String
+    }
+
+    /// How often to check the nodes' liveness.
+    static let period = Duration.seconds(1)
+    /// The number of replicas that one node moves at a time, so that a failed node with many replicas does not overload the rest.
+    private static let maximumMoves = 8
+    /// After this many seconds, a replica that has not started no longer counts towards ``maximumMoves``.
+    private static let startTimeout: Int64 = 30
+    /// The extra delay for each step down the ranking. The leader may be slow because its daemon has just started.
+    private static let takeoverDelay = Duration.seconds(10)
+    /// How long to wait before planning again for an app that had nothing to do.
+    private static let idleDelay = Duration.seconds(5)
+    /// How long to cache the store's list of nodes, which is expensive to build. Gossip reports new nodes at once.
+    private static let nodeListLifetime = Duration.seconds(15)
+
+    private let context: OrchestratorContext
+    private let volumeMoves: ActiveApps
+    private var absences: NodeAbsences
+    private var storedNodes: (names: [String], until: Instant)?
+    /// The process of each moving replica, and when it was first seen.
+    private var processes: [Replica: (pid: UInt32, since: Instant)] = [:]
+    /// When each replica that is not ready yet reaches its `progress_deadline`.
+    private var deadlines: [Replica: Instant] = [:]
+    /// Since when each app has needed a change.
+    private var due: [String: Instant] = [:]
+    private var nextCheck: [String: Instant] = [:]
+
+    init(context: OrchestratorContext, volumeMoves: ActiveApps) {
+        self.context = context
+        self.volumeMoves = volumeMoves
+        absences = NodeAbsences(now: context.clock.now)
+    }
+
+    func run() async {
+        var rescheduler = self
+        while (try? await context.clock.sleep(for: Self.period)) != nil { await rescheduler.reconcile() }
+    }
+
+    private mutating func reconcile() async {
+        let nodes = await allNodes()
+        let conditions = observe(nodes)
+        let apps = context.cache.current.apps.filter { needsAttention($0.value, conditions) }
+        due = due.filter { apps[$0.key] != nil }
+        nextCheck = nextCheck.filter { apps[$0.key] != nil }
+        deadlines = deadlines.filter { apps[$0.key.id.app]?.assignment[$0.key.id] == $0.key.node }
+        processes = processes.filter { apps[$0.key.id.app] != nil }
+        guard !apps.isEmpty, context.store.hasSynced, await !context.environment.isCutOff() else { return }
+        var budget = Self.maximumMoves - startingMoves(of: apps, nodes)
+        for name in apps.keys.sorted() where nextCheck[name].map({ $0 <= context.clock.now }) ?? true {
+            await reconcile(name, nodes, conditions, budget: &budget)
+        }
+    }
+
+    /// The nodes that gossip, the store or a placement mentions.
+    private mutating func allNodes() async -> [NodeView] {
+        let now = context.clock.now
+        if storedNodes.map({ $0.until <= now }) ?? true {
+            storedNodes = (context.store.machines, now + Self.nodeListLifetime)
+        }
+        let members = await context.nodes()
+        let assigned = context.cache.current.apps.values.flatMap {
+            $0.assignment.entries.map(\.node) + $0.moves.values.map(\.from)
+        }
+        let others = Set((storedNodes?.names ?? []) + assigned).subtracting(members.map(\.id))
+        return members + others.sorted().map(NodeView.unknown)
+    }
+
+    private mutating func observe(_ nodes: [NodeView]) -> [String: ReschedulePlanner.NodeCondition] {
+        let (store, now) = (context.store, context.clock.now)
+        let broken = nodes.filter { $0.isUnfit || store.trouble(of: $0.id) != nil }
+        absences.update(nodes, troubled: Set(broken.map(\.id)), now: now)
+        var conditions: [String: ReschedulePlanner.NodeCondition] = [:]
+        for node in nodes {
+            conditions[node.id] = ReschedulePlanner.NodeCondition(
+                absence: absences.absence(of: node.id, now: now),
+                presence: absences.presence(of: node.id, now: now),
+                hasLeft: node.status == .left,
+                isForgotten: !node.isAvailable && store.isForgotten(node.id),
+                schedule: store.schedule(of: node.id)
+            )
+        }
+        return conditions
+    }
+
+    /// A cheap filter that rules out most apps.
+    private func needsAttention(_ desired: DesiredApp, _ conditions: [String: ReschedulePlanner.NodeCondition]) -> Bool
+    {
+        !desired.moves.isEmpty || desired.app.services.contains(where: \.isGlobal)
+            || desired.assignment.entries.contains { _, node in
+                conditions[node].map { $0.absence != nil || $0.isForgotten || $0.schedule == .draining } ?? false
+            }
+    }
+
+    /// This node's position in the app's ranking; 0 is the leader. During a rollout, its driver leads.
+    private func rank(for desired: DesiredApp, among nodes: [NodeView]) -> Int {
+        let name = desired.app.name
+        let driver = desired.rollout?.state == .running ? context.cache.current.versions[name]?.driver : nil
+        let ranking = AppLeaders.ranking(for: name, among: nodes, preferring: driver)
+        return ranking.firstIndex(of: context.node.id) ?? ranking.count
+    }
+
+    /// The number of recently moved replicas that are not running yet, in the apps that this node leads.
+    private func startingMoves(of apps: [String: DesiredApp], _ nodes: [NodeView]) -> Int {
+        let now = context.clock.unixSeconds
+        return apps.values.reduce(0) { total, desired in
+            let count = desired.moves.count { id, move in
+                (now - Self.startTimeout + 1...now).contains(move.since)
+                    && context.store.fact(of: id, on: desired.assignment[id] ?? "")?.state != .known(.running)
+            }
+            return count > 0 && rank(for: desired, among: nodes) == 0 ? total + count : total
+        }
+    }
+
+    private mutating func reconcile(
+        _ name: String,
+        _ nodes: [NodeView],
+        _ conditions: [String: ReschedulePlanner.NodeCondition],
+        budget: inout Int
+    ) async {
+        let input = await context.scheduler.input(for: name)
+        guard case (let desired?, let version?)? = try? context.cache.current.basis(name) else { return }
+        let now = context.clock.now
+        let replicas = observeMovingReplicas(of: desired, now: now)
+        let healthy = Set(AppLeaders.ranking(for: name, among: nodes, preferring: nil))
+        var planner = ReschedulePlanner(
+            nodes: conditions,
+            input: input,
+            replica: { replicas[Replica(id: $0, node: $1)] ?? [] },
+            copyingNodes: volumeMoves.contains(name)
+                ? healthy.union([context.node.id]) : healthy.subtracting([context.node.id]),
+            now: context.clock.unixSeconds,
+            budget: budget,
+            leader: context.node.id
+        )
+        let next = planner.plan(desired)
+        guard next != desired else {
+            due[name] = nil
+            if desired.moves.isEmpty { nextCheck[name] = now + Self.idleDelay }
+            return
+        }
+        let since = due[name] ?? now
+        due[name] = since
+        guard now - since >= Self.takeoverDelay * rank(for: desired, among: nodes) else { return }
+        do {
+            guard try await context.writer.writePlacements(of: next, after: version) != nil else { return }
+            due[name] = nil
+            budget = planner.budget
+            for (id, node) in next.assignment.entries where desired.assignment[id] != node {
+                let reason = next.moves[id]?.reason.rawValue ?? "its node is back"
+                context.logger.notice(
+                    "replica moves",
+                    metadata: [
+                        "slot": "\(id)", "from": "\(desired.assignment[id] ?? "")", "to": "\(node)",
+                        "because": "\(reason)",
+                    ]
+                )
+            }
+        } catch {
+            context.logger.warning(
+                "cannot move replicas",
+                metadata: ["app": "\(name)", "reason": "\(Cause(of: error).message)"]
+            )
+        }
+    }
+
+    /// The state of each moving replica, on both its old and its new node.
+    private mutating func observeMovingReplicas(
+        of desired: DesiredApp,
+        now: Instant
+    ) -> [Replica: ReschedulePlanner.ReplicaCondition] {
+        let earlierDeadlines = deadlines
+        deadlines = deadlines.filter { $0.key.id.app != desired.app.name }
+        let placed = desired.placed
+        var conditions: [Replica: ReschedulePlanner.ReplicaCondition] = [:]
+        for (id, move) in desired.moves {
+            guard let service = placed.service(of: id) else { continue }
+            let specification = SpecificationHash(of: service)
+            for node in [move.from, desired.assignment[id] ?? ""] {
+                let replica = Replica(id: id, node: node)
+                let status = context.store.fact(of: id, on: node)
+                guard let status, status.specification ?? specification == specification else {
+                    processes[replica] = nil
+                    conditions[replica] = status == nil ? .gone : []
+                    continue
+                }
+                if processes[replica]?.pid != status.pid { processes[replica] = (status.pid, now) }
+                let age = now - (processes[replica]?.since ?? now)
+                if status.isReady(after: age, service) {
+                    conditions[replica] = .ready
+                    continue
+                }
+                if status.state == .known(.failed), status.isOver != true, age >= ReschedulePlanner.startFailureTimeout
+                {
+                    conditions[replica] = .cannotStart
+                }
+                guard node != move.from else { continue }
+                let deadline = earlierDeadlines[replica] ?? now + service.update.progressDeadline
+                deadlines[replica] = deadline
+                if deadline <= now { conditions[replica, default: []].insert(.overdue) }
+            }
+        }
+        return conditions
+    }
+}
+
+extension ReplicaStatus {
+    /// Whether the replica is healthy, has run long enough without a health check, or has finished its job.
+    fileprivate func isReady(after age: Duration, _ service: Service) -> Bool {
+        guard state == .known(.running) else { return state == .known(.stopped) && isOver == true }
+        return health.map { $0 == .known(.healthy) } ?? (age >= service.update.minHealthyTime)
+    }
+}

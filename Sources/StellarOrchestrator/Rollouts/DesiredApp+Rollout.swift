@@ -1,0 +1,219 @@
+import StellarCore
+import StellarState
+import StellarStore
+
+// The pure steps of a rolling update.
+extension DesiredApp {
+    /// The first batch of the rolling update from `previous` to this state.
+    func firstBatch(from previous: DesiredApp, _ input: PlacementInput) throws -> DesiredApp {
+        var first = try rollout(from: previous).nextBatch(input)
+        guard first.rollout != nil else { return first }
+        // A rollback must keep the data of the old images, too.
+        first.imagesWithVolumes.formUnion(previous.imagesWithVolumes)
+        // If both revisions do not fit into one store value, all replicas are replaced at once.
+        return first.encoded.count <= StoreLimits.value ? first : self
+    }
+
+    /// The start of a rolling update: replicas that need a new container still have their old spec and node.
+    ///
+    /// - Returns: `self` if no replica needs a new container.
+    func rollout(from previous: DesiredApp) -> DesiredApp {
+        let plan = AppPlan(from: previous, to: self)
+        let changing = plan.steps.filter { $0.action == .replace || $0.from != nil }
+        guard !changing.isEmpty else { return self }
+        let services = Set(changing.map(\.slot.id.service))
+        var (started, old) = (self, Set(changing.map(\.slot.id)))
+        for (slot, _) in assignment.entries where services.contains(slot.service) { started.assignment[slot] = nil }
+        let (before, after) = (previous.placed, placed)
+        var hashes: [String: SpecificationHash] = [:]
+        for (slot, node) in previous.assignment.entries where services.contains(slot.service) {
+            started.assignment[slot] = node
+            guard let former = before.service(of: slot), let service = after.app.service(named: slot.service) else {
+                continue
+            }
+            let hash = hashes[slot.service] ?? SpecificationHash(of: service)
+            hashes[slot.service] = hash
+            if SpecificationHash(of: former) != hash { old.insert(slot) }
+        }
+        started.rollout = Rollout(former: previous.oldRevisions(of: old))
+        return started
+    }
+
+    /// The revisions that these replicas run, with the target of a rollback first.
+    private func oldRevisions(of slots: Set<ContainerID>) -> [Rollout.OldRevision] {
+        let earlier = (rollout?.former ?? []).map { revision in
+            var revision = revision
+            revision.slots.formIntersection(slots)
+            return revision
+        }
+        let own = Rollout.OldRevision(
+            app: app,
+            images: images,
+            slots: earlier.reduce(into: slots) { $0.subtract($1.slots) }
+        )
+        var revisions = [own] + earlier
+        // Never roll back to a revision that was only partly deployed.
+        if rollout != nil, rollbackReason.isEmpty { revisions.swapAt(0, 1) }
+        return [revisions[0]] + revisions.dropFirst().filter { !$0.slots.isEmpty }
+    }
+
+    /// An estimate of the state after the rollout, to find the nodes that need the new images.
+    ///
+    /// If any old replica of a service may be replaced in place, all of their nodes are included.
+    var rolledOut: DesiredApp {
+        guard let rollout else { return self }
+        var last = self
+        last.rollout = nil
+        for (service, slots) in Dictionary(grouping: rollout.slots, by: \.service) {
+            let count = assignment.entries.count { $0.slot.service == service }
+            guard let service = app.service(named: service), count - slots.count >= service.replicas else { continue }
+            for slot in slots { last.assignment[slot] = nil }
+        }
+        return last
+    }
+
+    /// The state after the next batch. Its ``rollout`` is nil if nothing is left to update.
+    ///
+    /// - Parameter broken: failed replicas, which are replaced first.
+    /// - Throws: `PlacementErrors`.
+    func nextBatch(_ input: PlacementInput, broken: Set<ContainerID> = []) throws -> DesiredApp {
+        do {
+            return try nextBatch(input, broken, addsReplicas: true)
+        } catch is PlacementErrors {
+            // No node has room for an extra replica, so replace them in place.
+            return try nextBatch(input, broken, addsReplicas: false)
+        }
+    }
+
+    private func nextBatch(_ input: PlacementInput, _ broken: Set<ContainerID>, addsReplicas: Bool) throws -> DesiredApp
+    {
+        var next = self
+        while var rollout = next.rollout {
+            let old = rollout.slots
+            guard !old.isEmpty else {
+                next.rollout = nil
+                break
+            }
+            let available = input.cordoned.union(input.nodes.map(\.id))
+            let services = Set(old.map(\.service))
+            var (numbers, startsNothing) = ([String: [Int]](), true)
+            for (service, slots) in Dictionary(grouping: next.assignment.entries, by: \.slot.service)
+            where services.contains(service) {
+                guard let service = next.app.service(named: service) else { continue }
+                var replicas = RolloutBatch.Replicas(slots, old: old, broken: broken, available: available)
+                replicas.hasNodeInTrouble = slots.contains {
+                    input.responding.contains($0.node) && !available.contains($0.node)
+                }
+                if !startsFirst(service) { replicas.lost = [] }
+                let batch = RolloutBatch(service, replicas, startsFirst: addsReplicas && startsFirst(service))
+                numbers[service.name] = batch.numbers(of: slots.map(\.slot))
+                rollout.release(batch.replaced + batch.removed)
+                startsNothing = startsNothing && batch.startsNothing
+            }
+            // A malformed record may list old replicas that are not placed anywhere. Do not loop on them.
+            guard rollout != next.rollout || !startsNothing else {
+                next.rollout = nil
+                break
+            }
+            next.rollout = rollout
+            next.assignment = try next.placement(of: numbers, input)
+            guard startsNothing else { break }
+        }
+        return next
+    }
+
+    /// Whether an extra replica can start before an old one stops. It must not need the old one's data, and its id must fit.
+    private func startsFirst(_ service: Service) -> Bool {
+        let last = ContainerID(
+            app: app.name,
+            service: service.name,
+            replica: service.replicas + service.update.maxParallel
+        )
+        guard !imagesWithVolumes.contains(pinned.service(named: service.name)?.image ?? "") else { return false }
+        return service.startsFirst && last.description.utf8.count <= ContainerID.maximumLength
+    }
+
+    /// Places the replicas of the services being updated. Replicas that are not updated yet stay on their nodes.
+    private func placement(of numbers: [String: [Int]], _ input: PlacementInput) throws -> Assignment {
+        var changing = app
+        changing.services = app.services.filter { numbers[$0.name] != nil }
+        var input = input
+        input.before = rollout?.former.first?.app
+        for (slot, node) in assignment.entries where numbers[slot.service] == nil {
+            if let service = app.service(named: slot.service) { input.load?[node, default: NodeLoad()].add(service) }
+        }
+        let placed = try Placement.assign(changing, to: input, keeping: assignment, replicas: numbers)
+        let former = rollout?.slots ?? []
+        var result = placed
+        for (slot, node) in assignment.entries where numbers[slot.service] == nil || former.contains(slot) {
+            result[slot] = node
+        }
+        return result
+    }
+
+    /// The first batch of a rollback to the previous revision.
+    ///
+    /// - Throws: `PlacementErrors`.
+    func rollback(_ input: PlacementInput, broken: Set<ContainerID>, because reason: String) throws -> DesiredApp {
+        guard let good = rollout?.former.first else { return self }
+        var target = self
+        target.app = good.app
+        target.images = good.images
+        target.rollout = nil
+        target.rollbackReason = reason
+        target.assignment = try Placement.assign(good.app, to: input, keeping: assignment)
+        return try target.rollout(from: self).nextBatch(input, broken: broken)
+    }
+
+    func paused(because reason: String) -> DesiredApp {
+        var paused = self
+        paused.rollout?.set(.paused, because: reason)
+        return paused
+    }
+}
+
+extension RolloutBatch.Replicas {
+    init(
+        _ slots: [(slot: ContainerID, node: String)],
+        old: Set<ContainerID>,
+        broken: Set<ContainerID>,
+        available: Set<String>
+    ) {
+        self.init()
+        // The last old replicas are removed instead of replaced, so put those of the busiest nodes last.
+        let counts = Dictionary(slots.map { ($0.node, 1) }, uniquingKeysWith: +)
+        let order = slots.sorted { left, right in
+            let ranks = [left, right].map { slot in
+                (broken.contains(slot.slot) ? 0 : 1, counts[slot.node] ?? 0, -slot.slot.replica)
+            }
+            return ranks[0] < ranks[1]
+        }
+        for (slot, node) in order {
+            if !old.contains(slot) {
+                new.append(slot)
+                if !available.contains(node) { lost.append(slot) }
+            } else if available.contains(node) {
+                self.old.append(slot)
+            } else {
+                unavailable.append(slot)
+            }
+        }
+    }
+}
+
+extension RolloutBatch {
+    /// The service's replica numbers after the batch. New replicas get the lowest free numbers.
+    fileprivate func numbers(of slots: [ContainerID]) -> [Int] {
+        let taken = Set(slots.map(\.replica))
+        var numbers = taken.subtracting(removed.map(\.replica))
+        var (next, missing) = (0, added)
+        while missing > 0 {
+            if !taken.contains(next) {
+                numbers.insert(next)
+                missing -= 1
+            }
+            next += 1
+        }
+        return numbers.sorted()
+    }
+}

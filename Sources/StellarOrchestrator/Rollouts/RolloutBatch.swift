@@ -1,0 +1,76 @@
+import StellarCore
+
+/// The changes that one batch of a rolling update makes to a service's replicas.
+///
+/// With `start_first`, up to `max_parallel` extra replicas start first. Then the old replicas are replaced in place, and the last
+/// ones are removed. Three replicas thus take three starts, and at least three are serving at all times:
+///
+///     0 old   0 old   0 old   0 old   –
+///     1 old   1 old   1 old   1 new   1 new
+///     2 old   2 old   2 new   2 new   2 new
+///             3 new   3 new   3 new   3 new
+struct RolloutBatch: Sendable, Hashable {
+    /// All replicas of a service, by state.
+    struct Replicas: Sendable, Hashable {
+        /// Already updated.
+        var new: [ContainerID] = []
+        /// Not updated yet, in the order of replacement.
+        var old: [ContainerID] = []
+        /// Not updated yet, on nodes that cannot take containers.
+        var unavailable: [ContainerID] = []
+        /// Whether one of those nodes still responds, and would therefore restart its replicas right away.
+        var hasNodeInTrouble = false
+        /// Updated replicas whose nodes have become unreachable, and that other nodes could run.
+        var lost: [ContainerID] = []
+    }
+
+    /// Old replicas that are replaced in place, keeping their numbers.
+    private(set) var replaced: [ContainerID] = []
+    private(set) var removed: [ContainerID] = []
+    /// The number of extra replicas to start.
+    private(set) var added = 0
+
+    var startsNothing: Bool { replaced.isEmpty && added == 0 }
+
+    init(_ service: Service, _ replicas: Replicas, startsFirst: Bool) {
+        let (old, unavailable) = (replicas.old, replicas.unavailable)
+        // Never stop a serving replica in favor of an unreachable one. Start another new replica instead.
+        let givenUp = old.isEmpty ? [] : replicas.lost
+        var replicas = replicas
+        replicas.new.removeAll(where: givenUp.contains)
+        let most = service.update.maxParallel
+        let surplus = replicas.new.count + old.count + unavailable.count - service.replicas
+        if old.isEmpty, replicas.new.isEmpty, startsFirst, service.replicas > 0 {
+            // Start at least one reachable replica. Otherwise the revision would pass untested.
+            added = min(most, service.replicas)
+        } else if old.isEmpty {
+            // These are updated when their nodes return.
+            let changing = replicas.hasNodeInTrouble ? unavailable.prefix(most) : unavailable[...]
+            replaced = Array(changing.prefix(max(0, service.replicas - replicas.new.count)))
+            removed = Array(changing.dropFirst(replaced.count))
+        } else if startsFirst {
+            let room = min(most, old.count)
+            if surplus < room {
+                // Start with a small batch even if the service is also being scaled up, because the revision is untested.
+                added = replicas.new.isEmpty ? min(most, room - surplus) : room - surplus
+            } else if old.count <= surplus {
+                removed = old
+            } else {
+                replaced = Array(old.prefix(min(most, old.count - surplus)))
+            }
+        } else {
+            removed = Array(old.suffix(max(0, min(surplus, old.count))))
+            replaced = Array(old.dropLast(removed.count).prefix(most))
+        }
+        let isLast = old.count + unavailable.count == replaced.count + removed.count
+        if isLast { complete(service, replicas) }
+        removed += givenUp
+    }
+
+    /// Makes the last batch end with the wanted number of replicas.
+    private mutating func complete(_ service: Service, _ replicas: Replicas) {
+        let count = replicas.new.count + replaced.count + added
+        added += max(0, service.replicas - count)
+        removed += replicas.new.suffix(max(0, count - service.replicas))
+    }
+}

@@ -1,0 +1,105 @@
+import Logging
+import StellarCore
+import StellarState
+import StellarSystem
+
+/// Makes sure that every running rollout has a ``RolloutDriver``: on the node that ran the command, or else on the app's leader.
+///
+/// A driver keeps its state in the store, so any node can take over. During a network partition each side may have a driver;
+/// ``AppRecords`` decides whose result counts.
+struct RolloutController: Sendable {
+    /// How often to check, during a rollout, whether its driver's node is still alive.
+    private static let period = Duration.seconds(1)
+    /// How long to wait after an unexpected error, such as a full disk.
+    private static let retryDelay = Duration.seconds(15)
+
+    let context: OrchestratorContext
+    /// Per-app lock, held by the driver.
+    private let locks = KeyedLock<String>()
+    /// The apps whose rollout a user on this node is waiting for.
+    private let watched = ActiveApps()
+
+    init(context: OrchestratorContext) { self.context = context }
+
+    /// Runs `commit`, and drives the rollout that it starts or resumes to the end.
+    ///
+    /// - Throws: ``AppError``, also if the rollout is rolled back, paused or superseded.
+    func watching(
+        _ command: AppCommand,
+        _ progress: @escaping ProgressHandler,
+        commit: () async throws -> AppVersion.Write?
+    ) async throws -> AppVersion.Write? {
+        let name = command.app
+        return try await watched.during(name) {
+            guard let write = try await commit() else { return nil }
+            let cache = context.cache.current
+            // Scaling one service does not wait for the rollout of another.
+            guard cache.versions[name]?.command == write, let rollout = cache.apps[name]?.rollout,
+                rollout.state == .running,
+                command.service.map(rollout.isChanging) ?? true
+            else { return write }
+            do {
+                try await context.jobs.perform {
+                    try await locks.withLock(name) {
+                        var driver = RolloutDriver(
+                            app: name,
+                            command: write,
+                            context: context,
+                            watcher: .init(command: command, progress: progress)
+                        )
+                        try await driver.run()
+                    }
+                }
+            } catch {
+                throw AppError(of: error)
+            }
+            return write
+        }
+    }
+
+    /// Drives the rollouts that no user is waiting for, until cancelled.
+    func run() async {
+        let changes = context.cache.changes()
+        await driveWhileAnyIsRunning()
+        for await _ in changes { await driveWhileAnyIsRunning() }
+    }
+
+    private func driveWhileAnyIsRunning() async {
+        while context.cache.current.apps.values.contains(where: { $0.rollout?.state == .running }) {
+            let (nodes, cache) = (await context.nodes(), context.cache.current)
+            for (name, desired) in cache.apps where desired.rollout?.state == .running {
+                guard let version = cache.versions[name], !locks.isHeld(name), !watched.contains(name),
+                    AppLeaders.ranking(for: name, among: nodes, preferring: version.driver).first == context.node.id
+                else { continue }
+                context.jobs.submit { await drive(name, version.command) }
+            }
+            guard (try? await context.clock.sleep(for: Self.period)) != nil else { return }
+        }
+    }
+
+    private func drive(_ name: String, _ command: AppVersion.Write) async {
+        try? await locks.withLock(name) {
+            do {
+                var driver = RolloutDriver(app: name, command: command, context: context, watcher: nil)
+                try await driver.run()
+                context.logger.notice("rollout completed", metadata: ["app": "\(name)"])
+            } catch {
+                context.logger.notice(
+                    "rollout ended",
+                    metadata: ["app": "\(name)", "reason": "\(Cause(of: error).message)"]
+                )
+                if !(error is AppError) { try await context.clock.sleep(for: Self.retryDelay) }
+            }
+        }
+    }
+}
+
+/// Chooses the node that acts for an app, without an election.
+enum AppLeaders {
+    /// The healthy nodes, with the leader first. Nodes that see the same members get the same order (rendezvous hashing;
+    /// Thaler and Ravishankar, 1998).
+    static func ranking(for app: String, among nodes: [NodeView], preferring preferred: String?) -> [String] {
+        nodes.filter { $0.isAvailable && !$0.isUnfit }
+            .map { ($0.id == preferred ? "" : fingerprint(of: "\(app) \($0.id)"), $0.id) }.sorted { $0 < $1 }.map(\.1)
+    }
+}

@@ -1,0 +1,105 @@
+import StellarCore
+import StellarState
+
+/// Decides whether a rolling update may continue with its next batch.
+///
+/// All updated replicas must be ready, including those of earlier batches. A replica is ready when its health check passes. Without
+/// a health check, it must have run for `min_healthy_time` or have finished its job.
+struct RolloutGate: Sendable {
+    typealias Instant = ContinuousClock.Instant
+
+    /// A replica with the new revision.
+    struct Replica: Sendable {
+        var id: ContainerID
+        var node: String
+        var service: Service
+        var specification: SpecificationHash
+        /// The latest report from its node.
+        var status: ReplicaStatus?
+    }
+
+    enum Verdict: Sendable, Hashable {
+        /// These replicas are not ready yet.
+        case wait([ContainerID])
+        case passed
+        case failed(ContainerID, String)
+    }
+
+    private enum State {
+        case working
+        case pending
+        case failed(String)
+    }
+
+    /// The process of each replica, and when it was first seen.
+    private var runs: [ContainerID: (pid: UInt32, since: Instant)] = [:]
+    private var working = 0
+    /// Replicas that missed their deadline, of services with `on_failure: continue`.
+    private var overdue: Set<ContainerID> = []
+    /// When the number of ready replicas last changed. `progress_deadline` counts from here.
+    private var lastProgress: Instant
+
+    init(now: Instant) {
+        lastProgress = now
+    }
+
+    mutating func verdict(_ replicas: [Replica], now: Instant) -> Verdict {
+        var (working, pending) = (0, [Replica]())
+        for replica in replicas {
+            switch state(of: replica, now: now) {
+            case .working: working += 1
+            case .pending where overdue.contains(replica.id): working += 1
+            case .pending: pending.append(replica)
+            case .failed(let reason):
+                guard replica.service.update.onFailure == .proceed else { return .failed(replica.id, reason) }
+                working += 1
+            }
+        }
+        if working != self.working { (self.working, lastProgress) = (working, now) }
+        for replica in pending where now - lastProgress >= replica.service.update.progressDeadline {
+            let limit = GoDuration.format(replica.service.update.progressDeadline)
+            guard replica.service.update.onFailure != .proceed else {
+                overdue.insert(replica.id)
+                continue
+            }
+            let last = replica.status.map { ": \($0.healthReason ?? $0.summary)" } ?? ""
+            return .failed(replica.id, "it did not come to work within \(limit)\(last)")
+        }
+        return pending.isEmpty ? .passed : .wait(pending.map(\.id))
+    }
+
+    /// The progress message of a replica that is not ready. The time is rounded up, so that the message rarely changes.
+    func waitMessage(for replica: Replica, now: Instant) -> String {
+        let update = replica.service.update
+        let left = max((update.progressDeadline - (now - lastProgress)).components.seconds, 0)
+        let step: Int64 = left > 60 ? 30 : 10
+        let condition =
+            replica.status?.health == nil
+            ? "it must run for \(GoDuration.format(update.minHealthyTime))"
+            : "not healthy yet" + (replica.status?.healthReason.map { ": \($0)" } ?? "")
+        let time = GoDuration.format(.seconds((left + step - 1) / step * step))
+        return "new; waits until it works, \(time) left; \(condition)"
+    }
+
+    private mutating func state(of replica: Replica, now: Instant) -> State {
+        // The status may still describe the old container.
+        guard let status = replica.status, status.specification ?? replica.specification == replica.specification,
+            case .known(let state) = status.state
+        else { return .pending }
+        switch state {
+        case .running: break
+        case .stopped: return status.isOver == true ? .working : .pending
+        case .restarting, .failed: return .failed(status.reason)
+        case .waiting, .pulling, .creating, .starting, .deleting, .removed: return .pending
+        }
+        if runs[replica.id]?.pid != status.pid { runs[replica.id] = (status.pid, now) }
+        switch status.health {
+        case .known(.healthy): return .working
+        case .known(.unhealthy): return .failed("it is unhealthy: \(status.healthReason ?? "")")
+        case .known(.starting), .unknown: return .pending
+        case nil:
+            let since = runs[replica.id]?.since ?? now
+            return now - since >= replica.service.update.minHealthyTime ? .working : .pending
+        }
+    }
+}

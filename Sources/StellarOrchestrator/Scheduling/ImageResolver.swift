@@ -1,0 +1,102 @@
+import StellarCore
+import StellarState
+import StellarSystem
+
+/// Resolves image tags to digests once for each command, so that all nodes run the same image even if a tag is pushed again.
+struct ImageResolver {
+    /// How many other nodes to ask if this one fails. They may have other credentials, or a copy of the image.
+    private static let maximumFallbackNodes = 3
+    /// After this time, the progress says that the command is waiting for the registry.
+    private static let reportDelay = Duration.seconds(1)
+
+    let context: OrchestratorContext
+
+    /// The digests of the services' images, by image name. Services without replicas are skipped.
+    ///
+    /// - Throws: `SlotFailure` for the first replica of a service whose image no node can resolve.
+    func digests(
+        of services: [Service],
+        in app: String,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> [String: String] {
+        let known = context.cache.current.apps[app]?.images ?? [:]
+        let wanted = services.filter { $0.replicas > 0 && ImageReference($0.image)?.digest == nil }
+        return try await withThrowingTaskGroup(of: (String, String).self) { group in
+            for (image, services) in Dictionary(grouping: wanted, by: \.image).sorted(by: { $0.key < $1.key }) {
+                let policy = Self.strictest(services.map(\.pullPolicy))
+                let id = ContainerID(app: app, service: services[0].name, replica: 0)
+                group.addTask {
+                    if policy == .missing, let digest = known[image] { return (image, digest) }
+                    do {
+                        let digest = try await digest(of: services[0], policy) {
+                            progress(SlotProgress(id: id, node: context.node.id, state: .waiting, message: $0))
+                        }
+                        return (image, digest)
+                    } catch {
+                        try Task.checkCancellation()
+                        let failure = SlotFailure(id, error)
+                        progress(SlotProgress(id: id, node: context.node.id, state: .failed, message: failure.reason))
+                        throw failure
+                    }
+                }
+            }
+            return try await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+        }
+    }
+
+    private func digest(
+        of service: Service,
+        _ policy: PullPolicy?,
+        report: @escaping @Sendable (String) -> Void
+    ) async throws -> String {
+        do {
+            let image = try await withThrowingTaskGroup(of: Void.self) { group in
+                group.addTask {
+                    try await context.clock.sleep(for: Self.reportDelay)
+                    report("waits for the registry of \(service.image)")
+                }
+                defer { group.cancelAll() }
+                return try await context.agent.resolve(service.image, policy)
+            }
+            if let note = image.note { report(note) }
+            return image.digest
+        } catch {
+            try Task.checkCancellation()
+            let nodes = await context.nodes().filter {
+                !$0.isSelf && $0.takesContainers && service.node ?? $0.id == $0.id
+            }
+            .prefix(Self.maximumFallbackNodes)
+            // If no node reaches the registry, a local copy is the last resort.
+            async let copy = policy == nil ? firstDigest(of: service.image, .never, on: nodes) : nil
+            var found = await firstDigest(of: service.image, policy, on: nodes)
+            if found == nil { found = await copy }
+            guard let found else { throw error }
+            report("\(found.node) knows the image \(service.image)")
+            return found.digest
+        }
+    }
+
+    private func firstDigest(
+        of image: String,
+        _ policy: PullPolicy?,
+        on nodes: some Sequence<NodeView>
+    ) async -> (node: String, digest: String)? {
+        await withTaskGroup(of: (String, String)?.self) { group in
+            for node in nodes {
+                group.addTask {
+                    (try? await context.agent(of: node).resolve(image, policy)).map { (node.id, $0.digest) }
+                }
+            }
+            defer { group.cancelAll() }
+            for await case let found? in group { return found }
+            return nil
+        }
+    }
+
+    /// Of the policies of services that share an image, the one that asks the registry most often.
+    private static func strictest(_ policies: [PullPolicy?]) -> PullPolicy? {
+        if policies.contains(.always) { return .always }
+        if policies.contains(nil) { return nil }
+        return policies.contains(.missing) ? .missing : .never
+    }
+}

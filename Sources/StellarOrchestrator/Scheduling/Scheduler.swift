@@ -1,0 +1,190 @@
+import Logging
+import StellarCore
+import StellarState
+
+/// Gathers the input for `Placement`, and makes sure that the chosen nodes can really run their replicas.
+struct Scheduler {
+    let context: OrchestratorContext
+
+    /// The result of pulling images on one node.
+    private enum Pull: Sendable {
+        case done(imagesWithVolumes: Set<String>)
+        /// The node cannot pull an image.
+        case failed(SlotFailure)
+        /// The node does not respond, or its containerd does not.
+        case unavailable(Cause)
+    }
+
+    /// Places an app and pulls its images on the chosen nodes. Nothing is written.
+    ///
+    /// - Parameter place: computes the app's new state. It is called again whenever a pull reveals something new: a node that does
+    ///   not respond, an image that lacks a platform, or an image that declares volumes.
+    func schedule(
+        _ name: String,
+        from previous: DesiredApp?,
+        _ progress: @escaping ProgressHandler,
+        place: (PlacementInput) throws -> DesiredApp
+    ) async throws -> DesiredApp {
+        var excluded: [String: Cause] = [:]
+        var platforms: [String: Set<String>] = [:]
+        var imagesWithVolumes: Set<String> = []
+        do { try await context.agent.recover() } catch { excluded[context.node.id] = Cause(of: error) }
+        while true {
+            let nodes = await context.nodes()
+            var input = input(for: name, nodes: nodes, excluding: excluded)
+            input.platforms = platforms
+            input.imagesWithVolumes = imagesWithVolumes
+            if input.nodes.isEmpty, let error = excluded[context.node.id] { throw error }
+            let desired = try place(input)
+            try await checkPorts(of: desired, since: previous)
+            for step in AppPlan(from: previous, to: desired).steps
+            where step.action == .create || step.action == .replace {
+                progress(SlotProgress(id: step.slot.id, node: step.node, state: .waiting))
+            }
+            let candidates = nodes.filter { $0.isAvailable && excluded[$0.id] == nil }
+            let pulls = try await pull(AppPlan(from: previous, to: desired.rolledOut), on: candidates, progress)
+            if case (let node, .failed(let failure))? = pulls.first(where: {
+                if case .failed = $0.result { true } else { false }
+            }) {
+                guard let image = desired.app.service(named: failure.id.service)?.image,
+                    let others = otherPlatforms(than: node, among: input.nodes, remaining: platforms[image])
+                else {
+                    progress(SlotProgress(id: failure.id, node: node, state: .failed, message: failure.reason))
+                    throw AppError(failure.code, failure.message)
+                }
+                platforms[image] = others
+                continue
+            }
+            var unavailable: [Cause] = []
+            for case (let node, .unavailable(let cause)) in pulls {
+                excluded[node] = cause
+                unavailable.append(cause)
+                context.logger.notice(
+                    "node unresponsive; placing containers on other nodes",
+                    metadata: ["node": "\(node)", "reason": "\(cause.message)"]
+                )
+            }
+            if let cause = unavailable.first {
+                guard unavailable.count < candidates.count else { throw cause }
+                // Probe the rest at once. Otherwise each silent node would cost another timeout.
+                for node in await silent(nodes.filter { excluded[$0.id] == nil }) {
+                    excluded[node] = Cause(.unavailable, "it does not respond")
+                }
+                continue
+            }
+            let known = imagesWithVolumes.union(desired.imagesWithVolumes)
+            for case (_, .done(let images)) in pulls { imagesWithVolumes.formUnion(images) }
+            if imagesWithVolumes.isSubset(of: known) { return desired }
+        }
+    }
+
+    /// The nodes that can take replicas, with their capacity and the load of all apps except `app`.
+    func input(for app: String) async -> PlacementInput { input(for: app, nodes: await context.nodes()) }
+
+    func input(for app: String, nodes: [NodeView], excluding excluded: [String: Cause] = [:]) -> PlacementInput {
+        let (store, apps) = (context.store, context.cache.current.apps)
+        func node(_ view: NodeView) -> Node {
+            Node(id: view.id, address: view.address, labels: view.labels, capacity: store.capacity(of: view.id))
+        }
+        let eligible = nodes.filter {
+            $0.takesContainers && excluded[$0.id] == nil && store.reasonAgainst($0.id) == nil
+        }
+        let (eligibleIDs, allIDs) = (Set(eligible.map(\.id)), Set(nodes.map(\.id)))
+        // Right after a start, the store knows nodes that gossip has not found yet.
+        let unavailable =
+            nodes.filter { !eligibleIDs.contains($0.id) }
+            + store.machines.filter { !allIDs.contains($0) }.map(NodeView.unknown)
+        var input = PlacementInput(
+            nodes: eligible.map(node),
+            unavailable: unavailable.map(node),
+            load: apps.values.load(without: app)
+        )
+        for view in unavailable { input.reasons[view.id] = store.reasonAgainst(view.id) ?? view.standing }
+        for (id, cause) in excluded { input.reasons[id] = "\(id) cannot work now: \(cause.message)" }
+        input.cordoned = Set(
+            nodes.filter { $0.isAvailable && excluded[$0.id] == nil && store.schedule(of: $0.id) != nil }.map(\.id)
+        )
+        input.responding = Set(unavailable.filter(\.isAvailable).map(\.id))
+        input.before = apps[app]?.app
+        input.homes = store.homes(of: app)
+        input.takenPorts = PortTable.taken(by: apps.values, without: app)
+        return input
+    }
+
+    /// - Returns: the result of each node that needs images, sorted by node.
+    private func pull(
+        _ plan: AppPlan,
+        on nodes: [NodeView],
+        _ progress: @escaping ProgressHandler
+    ) async throws -> [(node: String, result: Pull)] {
+        try await withThrowingTaskGroup(of: (node: String, result: Pull).self) { group in
+            for node in nodes {
+                let images = plan.images(on: node.id)
+                guard !images.isEmpty else { continue }
+                group.addTask {
+                    do {
+                        let outcome = try await context.agent(of: node).prepare(images) { progress($0.at(node.id)) }
+                        return (
+                            node.id,
+                            outcome.failures.first.map(Pull.failed)
+                                ?? .done(imagesWithVolumes: outcome.imagesWithVolumes)
+                        )
+                    } catch {
+                        try Task.checkCancellation()
+                        return (node.id, .unavailable(Cause(of: error)))
+                    }
+                }
+            }
+            return try await group.reduce(into: []) { $0.append($1) }.sorted { $0.node < $1.node }
+        }
+    }
+
+    private func silent(_ nodes: [NodeView]) async -> [String] {
+        await withTaskGroup(of: String?.self) { group in
+            for node in nodes where node.isReachable {
+                group.addTask { await context.agent(of: node).responds() ? nil : node.id }
+            }
+            return await group.reduce(into: []) { if let id = $1 { $0.append(id) } }
+        }
+    }
+
+    /// The platforms left to try after a pull failed on `node`; nil if there are none.
+    private func otherPlatforms(than node: String, among nodes: [Node], remaining: Set<String>?) -> Set<String>? {
+        guard let platform = nodes.first(where: { $0.id == node })?.capacity?.platform else { return nil }
+        let others = (remaining ?? Set(nodes.compactMap(\.capacity?.platform))).subtracting([platform])
+        return others.isEmpty || remaining?.contains(platform) == false ? nil : others
+    }
+
+    /// Checks the newly published ports for conflicts with other processes on the target nodes.
+    private func checkPorts(of desired: DesiredApp, since previous: DesiredApp?) async throws {
+        let before = previous.map { PortTable([$0]).entries } ?? []
+        // A mesh port is open on every node, which is the key nil.
+        var portsByNodes: [Set<String>?: [PublishedPort]] = [:]
+        for entry in PortTable([desired]).entries {
+            let existing = before.filter { $0.port == entry.port }
+            guard !existing.contains(where: { $0.mode == .mesh }) else { continue }
+            let nodes = entry.mode == .host ? existing.reduce(entry.nodes) { $0.subtracting($1.nodes) } : nil
+            if nodes?.isEmpty != true { portsByNodes[nodes, default: []].append(entry.port) }
+        }
+        for (nodes, ports) in portsByNodes {
+            guard let conflict = await context.environment.firstConflict(with: ports, on: nodes) else { continue }
+            throw AppError(
+                .failedPrecondition,
+                "port \(conflict.port) of node \(conflict.node) is taken by \(conflict.process); stop it, or publish another port"
+            )
+        }
+    }
+}
+
+extension Sequence<DesiredApp> {
+    /// The resources that these apps reserve on each node, leaving out the app that is being placed.
+    func load(without app: String?) -> [String: NodeLoad] {
+        var load: [String: NodeLoad] = [:]
+        for desired in self where desired.app.name != app {
+            for (id, node) in desired.assignment.entries {
+                if let service = desired.app.service(named: id.service) { load[node, default: NodeLoad()].add(service) }
+            }
+        }
+        return load
+    }
+}

@@ -1,0 +1,148 @@
+package import Logging
+import StellarCore
+import StellarStore
+package import StellarSystem
+import Synchronization
+
+/// A snapshot of the desired state of all apps, decoded from this node's copy of the store.
+package struct AppCache: Sendable {
+    /// The apps that exist, by name.
+    package private(set) var apps: [String: DesiredApp] = [:]
+    /// The version of each app, including deleted apps.
+    package private(set) var versions: [String: AppVersion] = [:]
+    /// When each app's latest command arrived, in seconds since 1970. Missing if it arrived before the daemon started.
+    package private(set) var arrivals: [String: Int64] = [:]
+    /// The decoding error of each app whose records cannot be read. ``apps`` keeps its previous state.
+    package private(set) var undecodable: [String: String] = [:]
+
+    /// Replaces an app with the result of merging its records.
+    ///
+    /// - Parameter records: nil if the store has nothing for the app.
+    /// - Returns: whether the app changed.
+    @discardableResult
+    mutating func update(_ name: String, from records: AppRecords?, arrival: Int64?) -> Bool {
+        let version = records?.version
+        guard version != versions[name] else { return false }
+        if version?.command != versions[name]?.command { arrivals[name] = version == nil ? nil : arrival }
+        versions[name] = version
+        do {
+            apps[name] = try records?.merged()
+            undecodable[name] = nil
+        } catch {
+            undecodable[name] = "\(error)"
+        }
+        return true
+    }
+}
+
+/// Keeps an ``AppCache`` in step with the store, and publishes the names of the apps that change.
+package final class LiveAppCache: Sendable {
+    package let store: any StorePort
+    let cache = Mutex(AppCache())
+    private let feeds: [StoreFeed]
+    private let readers = FeedReaders<AppFeed.Backlog>()
+    private let clock: HostClock
+    private let logger: Logger
+
+    package init(store: any StorePort, clock: HostClock = .system, logger: Logger) {
+        self.store = store
+        self.clock = clock
+        self.logger = logger
+        feeds = [StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements].map(store.changes)
+    }
+
+    package var current: AppCache { cache.withLock { $0 } }
+
+    /// The names of the apps that change from now on.
+    package func changes() -> AppFeed { AppFeed(reader: readers.reader(AppFeed.Backlog())) }
+
+    /// Runs `change` after each change of apps and of replicas, and `pass` at once and every `period`, until cancelled.
+    package func follow(
+        with directory: ServiceDirectory,
+        every period: Duration,
+        change: @escaping @Sendable () async -> Void,
+        pass: @escaping @Sendable () async -> Void
+    ) async {
+        let (apps, replicas) = (changes(), directory.news())
+        await withDiscardingTaskGroup { group in
+            group.addTask { for await _ in apps { await change() } }
+            group.addTask { for await _ in replicas { await change() } }
+            group.addTask {
+                while !Task.isCancelled {
+                    await pass()
+                    try? await self.clock.sleep(for: period)
+                }
+            }
+        }
+    }
+
+    /// Reads all apps when the daemon starts.
+    package func load() {
+        for entry in store.entries(StoreBucket.apps) { update(entry.key.key, arrival: nil) }
+    }
+
+    /// Follows the store until cancelled.
+    package func run() async {
+        await withDiscardingTaskGroup { group in
+            for feed in feeds {
+                group.addTask {
+                    for await news in feed { for name in self.apps(changedBy: news).sorted() { self.refresh(name) } }
+                }
+            }
+        }
+    }
+
+    /// Reads an app from the store now, without waiting for the change feed.
+    package func refresh(_ name: String) {
+        if update(name, arrival: clock.unixSeconds) { readers.push(name) }
+    }
+
+    private func apps(changedBy news: StoreFeed.Element) -> Set<String> {
+        switch news {
+        case .entries(let entries):
+            // The keys of all three tables begin with the app's name.
+            Set(entries.map { String($0.key.key.prefix { $0 != "/" && $0 != "." }) })
+        case .everything: Set(store.entries(StoreBucket.apps).map(\.key.key)).union(current.versions.keys)
+        }
+    }
+
+    @discardableResult
+    private func update(_ name: String, arrival: Int64?) -> Bool {
+        // Read under the lock, so that a slow caller cannot overwrite a newer state.
+        let (hasChanged, error) = cache.withLock {
+            ($0.update(name, from: store.records(of: name), arrival: arrival), $0.undecodable[name])
+        }
+        if hasChanged, let error {
+            logger.error(
+                "cannot decode the record of an app; its containers are left as they are",
+                metadata: ["app": "\(name)", "reason": "\(error)"]
+            )
+        }
+        return hasChanged
+    }
+}
+
+/// The names of apps that changed. A slow reader gets each name once.
+package struct AppFeed: AsyncSequence, Sendable {
+    let reader: FeedReader<Backlog>
+
+    package func makeAsyncIterator() -> Iterator { Iterator(reader: reader) }
+
+    /// Ends when the task is cancelled.
+    package struct Iterator: AsyncIteratorProtocol {
+        let reader: FeedReader<Backlog>
+
+        package mutating func next() async -> Set<String>? { await reader.next() }
+    }
+
+    struct Backlog: FeedBacklog {
+        private var names: Set<String> = []
+
+        mutating func add(_ name: String) { names.insert(name) }
+
+        mutating func take() -> Set<String>? {
+            defer { names = [] }
+            return names.isEmpty ? nil : names
+        }
+    }
+}

@@ -1,0 +1,127 @@
+package import StellarCore
+package import StellarStore
+
+/// A spec that an app had, with the image digests that it ran.
+package struct Revision: StoredValue {
+    package var app: App
+    /// See ``DesiredApp/images``.
+    package var images: [String: String]
+    /// The latest command that deployed this revision.
+    package var command: String
+    /// Why its rollout was rolled back or abandoned; empty if it was not.
+    package var failure = ""
+
+    /// A plain hash of the services and their images, without replica counts. Show clients ``RevisionIDs`` instead.
+    package static func id(of app: App, _ images: [String: String]) -> String {
+        var app = app.pinned(to: images)
+        for index in app.services.indices { app.services[index].replicas = 1 }
+        return String(fingerprint(of: AppFile.node(of: app).text(indented: false)).prefix(8))
+    }
+}
+
+/// The recent revisions of each app, stored under `APP/ID`. Deploying a revision again makes it the newest.
+package enum AppHistory {
+    /// The number of revisions kept for each app.
+    package static let limit = 10
+
+    package struct Item: Sendable, Hashable {
+        /// The id that clients see.
+        package var id: String
+        package var revision: Revision
+        package var write: AppVersion.Write
+    }
+
+    /// The revisions of an app, newest first.
+    package static func items(of name: String, in store: any StorePort) -> [Item] {
+        let ids = RevisionIDs(store)
+        return entries(of: name, in: store).compactMap { entry in
+            guard let revision = entry.value.flatMap({ Revision($0) }) else { return nil }
+            let hash = String(entry.key.key.dropFirst(name.utf8.count + 1))
+            return Item(id: ids.id(for: hash), revision: revision, write: AppVersion.Write(entry))
+        }
+    }
+
+    /// The writes that update the history when a command replaces `previous` with `next`.
+    package static func changes(
+        to name: String,
+        from previous: DesiredApp?,
+        to next: DesiredApp?,
+        in store: any StorePort
+    ) -> [StoreChange] {
+        let entries = entries(of: name, in: store)
+        guard let next else { return entries.map { StoreChange($0.key, nil) } }
+        let key = key(of: next)
+        var changes: [StoreChange] = []
+        // Never roll back to a revision that was only partly deployed.
+        if let previous, let rollout = previous.rollout, previous.rollbackReason.isEmpty, Self.key(of: previous) != key
+        {
+            changes = mark(
+                previous,
+                failure: rollout.reason.isEmpty ? "its rollout was not completed" : rollout.reason,
+                in: store
+            )
+        }
+        // Scaling does not add a revision. Deploying a failed revision again clears its failure.
+        let newest = entries.first?.value.flatMap { Revision($0) }
+        guard entries.first?.key != key || newest?.failure.isEmpty == false else { return changes }
+        let revision = Revision(app: next.app, images: next.images, command: next.commandText)
+        let expired = entries.filter { $0.key != key }.dropFirst(limit - 1)
+        return changes + [StoreChange(key, revision.encoded)] + expired.map { StoreChange($0.key, nil) }
+    }
+
+    /// The write that sets ``Revision/failure``, if it differs. `sctl apps rollback` skips failed revisions.
+    package static func mark(_ desired: DesiredApp, failure: String, in store: any StorePort) -> [StoreChange] {
+        let key = key(of: desired)
+        guard var revision = store.value(key.bucket, key.key)?.value.flatMap({ Revision($0) }),
+            revision.failure != failure
+        else { return [] }
+        revision.failure = failure
+        return [StoreChange(key, revision.encoded)]
+    }
+
+    private static func key(of desired: DesiredApp) -> StoreKey {
+        StoreKey(StoreBucket.history, "\(desired.app.name)/\(Revision.id(of: desired.app, desired.images))")
+    }
+
+    private static func entries(of name: String, in store: any StorePort) -> [StoreEntry] {
+        store.entries(StoreBucket.history, prefix: name + "/").sorted { $0.stamp > $1.stamp }
+    }
+}
+
+extension Revision {
+    /// The differences from an earlier revision, one line for each service: `web: image nginx:1 → nginx:2, process`.
+    package func changes(since earlier: Revision) -> [String] {
+        let names = Set((app.services + earlier.app.services).map(\.name)).sorted()
+        return names.compactMap { name in
+            guard let new = app.service(named: name) else { return "\(name): removed" }
+            guard let old = earlier.app.service(named: name) else { return "\(name): added" }
+            let fields = Self.fields(of: new, since: old)
+            if fields.isEmpty, images[new.image] != earlier.images[old.image] {
+                return "\(name): image \(Self.short(new.image)) was pushed again"
+            }
+            return fields.isEmpty ? nil : "\(name): \(fields.joined(separator: ", "))"
+        }
+    }
+
+    private static func fields(of new: Service, since old: Service) -> [String] {
+        let (new, old) = (members(of: new), members(of: old))
+        return Set(new.keys).union(old.keys).sorted().compactMap { field in
+            guard new[field] != old[field] else { return nil }
+            guard field == "image", case .string(let now)? = new[field], case .string(let before)? = old[field] else {
+                return field
+            }
+            return "image \(short(before)) → \(short(now))"
+        }
+    }
+
+    private static func members(of service: Service) -> [String: JSONNode.Value] {
+        guard case .object(let members) = AppFile.node(of: service).value else { return [:] }
+        return Dictionary(members.map { ($0.name, $0.node.value) }) { first, _ in first }
+    }
+
+    /// An image name without Docker Hub's default prefix.
+    private static func short(_ image: String) -> String {
+        ["docker.io/library/", "docker.io/"].first { image.hasPrefix($0) }.map { String(image.dropFirst($0.count)) }
+            ?? image
+    }
+}

@@ -1,0 +1,128 @@
+package import StellarCore
+
+/// The desired state of one app: its spec, the node of each replica, and its rollout. It is merged from ``AppRecords``.
+package struct DesiredApp: StoredValue {
+    package var app: App
+    /// The node of each replica. A replica that was deleted on its own is missing here.
+    package var assignment: Assignment
+    /// Seconds since 1970.
+    package var createdAt: Int64
+    /// The latest command, for display only: `create`, `scale demo.web to 3`.
+    package var command = ""
+    /// The user who gave that command; see ``Requester/name``.
+    package var requester = ""
+    /// Whether ``app`` was deployed without the role admin. If so, it cannot use volumes that are marked for admins.
+    package var isRestricted = false
+    /// The digest of each image tag in ``app``, so that all nodes run the same image.
+    package var images: [String: String]
+    /// The pinned images that declare volumes. Their replicas are replaced in place, to keep the data.
+    package var imagesWithVolumes: Set<String> = []
+    /// The replica count that each stopped service had before `sctl apps stop`.
+    package var stopped: [String: Int] = [:]
+    /// The services whose count was set with `sctl apps scale`. An app file without a count keeps it.
+    package var scaled: Set<String> = []
+    /// The replicas that are moving to another node.
+    package var moves: [ContainerID: Move] = [:]
+    /// The latest placement record of each replica that this state takes into account.
+    package var placementVersions: [ContainerID: PlacementVersion] = [:]
+    /// Set during a rolling update to ``app``.
+    package var rollout: Rollout?
+    /// Why ``app`` is the previous revision instead of the one that was deployed last; empty if there was no rollback.
+    package var rollbackReason = ""
+    /// Whether the latest command was `sctl apps rollout undo`, for which a rollback counts as success.
+    package var isRollbackRequested = false
+
+    package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
+        self.app = app
+        self.assignment = assignment
+        self.createdAt = createdAt
+        self.images = images
+    }
+
+    /// The latest command and its user: `create by alice`.
+    package var commandText: String { requester.isEmpty ? command : "\(command) by \(requester)" }
+
+    /// Whether no rollout is left, and the app has the revision that the latest command asked for.
+    package var hasSucceeded: Bool { rollout == nil && (rollbackReason.isEmpty || isRollbackRequested) }
+
+    /// ``app`` with a digest in each image name.
+    package var pinned: App { app.pinned(to: images) }
+
+    /// The node and the current spec of each replica.
+    package var placed: PlacedApp {
+        var placed = PlacedApp(pinned, on: assignment)
+        placed.former = rollout?.services ?? [:]
+        return placed
+    }
+
+    /// The replicas that a node should run, sorted by id.
+    package func slots(on node: String) -> [Slot] {
+        let ids = ids(on: node)
+        guard !ids.isEmpty else { return [] }
+        let placed = placed
+        return ids.compactMap { id in placed.service(of: id).map { Slot(id: id, service: $0) } }
+    }
+
+    /// The specs of a service's replicas that the rollout has not updated yet, by replica number.
+    func oldSpecs(of service: String) -> [Int: Service] {
+        (rollout?.services ?? [:]).reduce(into: [:]) { if $1.key.service == service { $0[$1.key.replica] = $1.value } }
+    }
+
+    /// ``app``, and the older specs that are still running or that a rollback would return to.
+    package var specs: [App] { [app] + (rollout?.former.map(\.app) ?? []) }
+
+    /// A service's replica count. For a stopped service, this is the count that `start` restores.
+    package func wantedReplicas(of service: String) -> Int? {
+        stopped[service] ?? app.service(named: service)?.replicas
+    }
+
+    /// Adds digests. Existing ones are kept, because other services may be running them.
+    package mutating func addImages(_ digests: [String: String]) { images.merge(digests) { known, _ in known } }
+
+    /// Sets a replica count in every spec, so that a rollback keeps it.
+    package mutating func setReplicas(of service: String, to replicas: Int) {
+        app.setReplicas(of: service, to: replicas)
+        for index in (rollout?.former ?? []).indices {
+            rollout?.former[index].app.setReplicas(of: service, to: replicas)
+        }
+    }
+
+    /// Sets the replica count of each global service to the number of nodes that it is placed on.
+    package mutating func countGlobalReplicas() {
+        for service in app.services where service.isGlobal {
+            app.setReplicas(of: service.name, to: assignment.entries.count { $0.slot.service == service.name })
+        }
+    }
+
+    /// The app's services. This includes services scaled to 0, but not those whose replicas were all deleted.
+    package var services: [Service] {
+        let placed = Set(assignment.entries.map(\.slot.service))
+        return app.services.filter { $0.replicas == 0 || placed.contains($0.name) }
+    }
+
+    /// The selected services that have 0 replicas.
+    package func stopped(_ selection: Selection) -> [Service] {
+        app.services.filter { service in
+            service.replicas == 0 && selection.replica == nil && (selection.service ?? service.name) == service.name
+        }
+    }
+}
+
+extension App {
+    package mutating func setReplicas(of service: String, to replicas: Int) {
+        for index in services.indices where services[index].name == service { services[index].replicas = replicas }
+    }
+
+    /// The app with a digest in each image name.
+    ///
+    /// - Parameter images: digests by image name.
+    package func pinned(to images: [String: String]) -> App {
+        var app = self
+        for index in app.services.indices {
+            let name = app.services[index].image
+            guard let digest = images[name], let image = ImageReference(name) else { continue }
+            app.services[index].image = image.pinned(to: digest).description
+        }
+        return app
+    }
+}
