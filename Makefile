@@ -5,7 +5,7 @@ N ?= 3
 .PHONY: help build release demo demo-clean lab lab-clean test soak format lint docs bench generate sim sim-report
 
 help:
-	@echo 'make build       builds stellar, sctl, stellar-log and stellar-cni-ipam (debug)'
+	@echo 'make build       builds stellar, sctl and their helper binaries (debug)'
 	@echo 'make release     builds static, stripped binaries in bin/'
 	@echo 'make demo        runs an app on this machine, from nothing (root)'
 	@echo 'make demo-clean  removes everything that make demo made'

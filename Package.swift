@@ -64,6 +64,7 @@ let package = Package(
         .executable(name: "sctl", targets: ["sctl"]),
         .executable(name: "stellar-cni-ipam", targets: ["stellar-cni-ipam"]),
         .executable(name: "stellar-log", targets: ["stellar-log"]),
+        .executable(name: "stellar-simulator", targets: ["stellar-simulator"]),
         .executable(name: "gossip-node", targets: ["gossip-node"]),
         .library(name: "StellarCore", targets: ["StellarCore"]),
         .library(name: "StellarClient", targets: ["StellarAPI"]),
@@ -73,7 +74,9 @@ let package = Package(
         .library(name: "StellarState", targets: ["StellarState"]),
         .library(name: "StellarGossip", targets: ["StellarGossip"]),
         .library(name: "StellarNet", targets: ["StellarNet"]),
+        .library(name: "StellarOrchestrator", targets: ["StellarOrchestrator"]),
         .library(name: "StellarRuntime", targets: ["StellarRuntime"]),
+        .library(name: "StellarSimulator", targets: ["StellarSimulator"]),
         .library(name: "StellarStore", targets: ["StellarStore"]),
         .library(name: "StellarLogs", targets: ["StellarLogs"]),
     ],
@@ -82,6 +85,7 @@ let package = Package(
         // Executables: parse, wire, render.
         executable("stellar", ["StellarAPI", "StellarDaemon", "StellarCore", argumentParser, logging]),
         executable("sctl", ["StellarCLI"]),
+        executable("stellar-simulator", ["StellarSimulator", argumentParser]),
         executable("stellar-log", ["StellarLogs"]),
         executable(
             "stellar-cni-ipam",
@@ -101,12 +105,19 @@ let package = Package(
             ] + nio
         ),
 
+        library(
+            "StellarSimulator",
+            [
+                "StellarAgent", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip", "StellarOrchestrator",
+                "StellarSimulation", "StellarState", "StellarStorage", "StellarStore", "StellarSystem", logging,
+            ]
+        ),
         // The daemon joins the three engines below, which never import each other.
         library(
             "StellarDaemon",
             [
                 "StellarAPI", "StellarCore", "StellarGossip", "StellarLogs", "StellarNet", "StellarRPC",
-                "StellarRPCProtobuf", "StellarRuntime", "StellarSimulation", "StellarStorage", "StellarStore",
+                "StellarRPCProtobuf", "StellarRuntime", "StellarStorage", "StellarStore",
                 "StellarAgent", "StellarOrchestrator", "StellarState", "StellarSystem", lifecycle, logging, protobuf,
                 signals,
             ] + nio
@@ -210,7 +221,8 @@ let package = Package(
             [
                 "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip", "StellarRPC", "StellarSimulation",
                 "StellarAgent", "StellarOrchestrator", "StellarState", "StellarStorage",
-                "StellarStore", "StellarSystem", "StellarTestKit", "gossip-sim", logging,
+                "StellarStore", "StellarSystem", "StellarTestKit", "StellarSimulator", "stellar-simulator",
+                "gossip-sim", logging,
             ]
         ),
         tests("StellarSystemTests", ["StellarLogs", "StellarSystem", "StellarTestKit", "stellar-log"]),

@@ -13,4 +13,4 @@ ranges=${1:-$first-$((first + 63))}
 [[ $ranges =~ ^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$ ]] || { echo "$0: '$ranges' is not a list of seeds such as 7,9,100-200" >&2; exit 1; }
 # The tasks of a crashed daemon never end and keep their memory, so each process takes some seeds only.
 for range in ${ranges//,/ }; do seq "${range%-*}" "${range#*-}"; done | xargs -n 100 | tr ' ' , |
-    xargs -n 1 -P "$(nproc)" bin/stellar simulate "${@:2}" --seeds
+    xargs -n 1 -P "$(nproc)" bin/stellar-simulator "${@:2}" --seeds

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# release.sh: builds stellar, sctl, stellar-log and stellar-cni-ipam in release into bin/: Swift's libraries linked in, stripped.
+# release.sh: builds stripped release binaries in bin/, with Swift's libraries linked in.
 #
 # The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp) stay dynamic: the distribution patches them.
 set -euo pipefail
@@ -22,11 +22,11 @@ link=(
     -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
 )
-for product in stellar sctl stellar-log stellar-cni-ipam; do
+for product in stellar sctl stellar-log stellar-cni-ipam stellar-simulator; do
     swift build -c release --static-swift-stdlib "${link[@]}" --scratch-path .build-release --product "$product"
 done
 mkdir -p bin
-for product in stellar sctl stellar-log stellar-cni-ipam; do
+for product in stellar sctl stellar-log stellar-cni-ipam stellar-simulator; do
     install -m 755 ".build-release/release/$product" "bin/$product.new"
     strip "bin/$product.new"
     mv "bin/$product.new" "bin/$product"

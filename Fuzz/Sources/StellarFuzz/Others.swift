@@ -3,6 +3,7 @@ import FoundationEssentials
 @testable import StellarCore
 @testable import StellarDaemon
 @testable import StellarRuntime
+@testable import StellarSimulator
 
 @Sendable func fuzzAppFile(_ input: [UInt8]) {
     guard let app = try? AppFile.parse(input) else { return }

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// Runs `stellar simulate`, which has the code of the daemon.
+/// Runs `stellar-simulator`, which contains the daemon's code.
 struct Simulate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "simulate",
@@ -27,6 +27,6 @@ struct Simulate: Verb {
     var scenario: String
 
     func run() async throws {
-        try DaemonProgram.run(["simulate"] + (svg.map { ["--svg", $0] } ?? []) + ["--", scenario])
+        try SiblingProgram.run("stellar-simulator", arguments: (svg.map { ["--svg", $0] } ?? []) + ["--", scenario])
     }
 }

@@ -15,6 +15,6 @@ struct Doctor: Verb {
     var config: String?
 
     func run() async throws {
-        try DaemonProgram.run(["doctor"] + (config.map { ["--config", $0] } ?? []))
+        try SiblingProgram.run("stellar", arguments: ["doctor"] + (config.map { ["--config", $0] } ?? []))
     }
 }

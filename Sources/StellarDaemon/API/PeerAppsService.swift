@@ -9,7 +9,7 @@ import SwiftProtobuf
 
 /// `io.stellar.peer.v1.Apps`: this node's share of commands that other nodes took.
 struct PeerAppsService: Sendable {
-    /// A tenth of ``RemoteNode/silence``.
+    /// A tenth of ``PeerTimeout/silence``.
     static let heartbeat = Duration.seconds(1)
 
     var node: LocalNode

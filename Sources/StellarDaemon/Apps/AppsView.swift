@@ -1,20 +1,25 @@
-import StellarAPI
-import StellarAgent
+package import StellarAPI
+package import StellarAgent
 import StellarCore
 import StellarOrchestrator
-import StellarState
+package import StellarState
 import StellarStore
 import StellarSystem
 import SwiftProtobuf
 
 /// What people see of the apps of all nodes, read from the store. It calls no node, so a dead node delays nothing: it
 /// shows what each node reported last, with the node's state.
-struct AppsView: Sendable {
+package struct AppsView: Sendable {
     var reconciler: Reconciler
     /// All nodes, this one first.
     var nodes: @Sendable () async -> [NodeView]
 
-    func applications() async -> [ApplicationApp] {
+    package init(reconciler: Reconciler, nodes: @escaping @Sendable () async -> [NodeView]) {
+        self.reconciler = reconciler
+        self.nodes = nodes
+    }
+
+    package func applications() async -> [ApplicationApp] {
         let picture = await picture()
         let names = Set(picture.book.apps.keys).union(picture.pending.keys)
         return names.sorted().compactMap { picture.message($0) }
@@ -37,7 +42,7 @@ struct AppsView: Sendable {
     }
 
     /// Explains the state of an app, a service or a replica, one line a fact.
-    func why(_ name: String) async throws -> [String] {
+    package func why(_ name: String) async throws -> [String] {
         guard let selection = Selection(name) else { throw AppError.notFound(name) }
         let picture = await picture()
         let words = AppExplainer(selection, picture)

@@ -1,8 +1,8 @@
-import Logging
+package import Logging
 import StellarAPI
-import StellarAgent
+package import StellarAgent
 import StellarCore
-import StellarOrchestrator
+package import StellarOrchestrator
 import StellarState
 import SwiftProtobuf
 
@@ -60,7 +60,7 @@ extension PeerNodeTakenPortsRequest {
 
 extension Orchestrator {
     /// Creates the orchestrator that runs beside an agent.
-    init(agent: Reconciler, environment: any OrchestratorEnvironment, logger: Logger) {
+    package init(agent: Reconciler, environment: any OrchestratorEnvironment, logger: Logger) {
         self.init(
             OrchestratorContext(
                 node: agent.node,

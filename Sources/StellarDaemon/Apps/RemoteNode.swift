@@ -7,32 +7,21 @@ import StellarStore
 import SwiftProtobuf
 import Synchronization
 
-/// Another node's share of a command, over gRPC.
+/// Another node's agent, called over gRPC.
 ///
-/// Pulls and graceful ends take as long as they take, so the calls have no deadline as a whole. But a node that works sends
-/// something every second: one that has been silent for a while is given up, and does its part when it can.
+/// Pulls and graceful stops can take any time, so streams have no overall deadline. They fail when the node is silent for too long.
 struct RemoteNode: AppNode {
-    /// For the first message: it is sent at once. A node that was silent a moment ago gets ``quickLimit`` instead. So the steps of
-    /// a command wait no longer than five seconds in all for a node that does not respond.
-    static let firstMessage = Duration.seconds(3)
-    /// Between two messages: five that did not come. A person waits at a prompt.
-    static let silence = Duration.seconds(5)
-    /// For a request that the node passes on to a registry. This one did not respond here, so a person has waited already.
-    static let registryLimit = Duration.seconds(4)
-    /// For what a node has in memory: it responds in milliseconds, and a person waits at a prompt.
-    static let quickLimit = Duration.seconds(1)
-
     var view: NodeView
     var clients: NodeClients
 
-    func responds() async -> Bool { await !clients.responding([view], limit: Self.quickLimit).isEmpty }
+    func responds() async -> Bool { await !clients.responding([view], limit: PeerTimeout.quick).isEmpty }
 
     func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? {
         let request = PeerAppNewestRequest.with { request in
             request.app = app
             if let known { request.known = known.message }
         }
-        let found = await clients.call([view], limit: Self.quickLimit) { try await $0.peerApps.newest(request) }
+        let found = await clients.call([view], limit: PeerTimeout.quick) { try await $0.peerApps.newest(request) }
         guard case .success(let response)? = found.first?.result, let records = AppRecords(response.records) else {
             return nil
         }
@@ -41,7 +30,7 @@ struct RemoteNode: AppNode {
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
         let request = PeerAppResolveRequest.with { ($0.image, $0.pullPolicy) = (image, policy?.rawValue ?? "") }
-        let found = await clients.call([view], limit: Self.registryLimit) { try await $0.peerApps.resolve(request) }
+        let found = await clients.call([view], limit: PeerTimeout.registry) { try await $0.peerApps.resolve(request) }
         guard let response = try found.first?.result.get() else { throw CancellationError() }
         return ResolvedImage(digest: response.digest, note: response.note.isEmpty ? nil : response.note)
     }
@@ -96,7 +85,9 @@ struct RemoteNode: AppNode {
         _ call: @escaping @Sendable (StellarClient.PeerApps, Receive) async throws -> Void
     ) async throws -> AppOutcome {
         let client = try await clients.client(view, limit: nil)
-        let events = ReceivedEvents(firstWithin: await clients.wasSilent(view) ? Self.quickLimit : Self.firstMessage)
+        let events = ReceivedEvents(
+            firstWithin: await clients.wasSilent(view) ? PeerTimeout.quick : PeerTimeout.firstMessage
+        )
         do {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {
@@ -136,7 +127,7 @@ private final class ReceivedEvents: Sendable {
 
     func receive(_ event: PeerAppEvent) {
         state.withLock { state in
-            state.end = .now + RemoteNode.silence
+            state.end = .now + PeerTimeout.silence
             if event.hasOutcome { state.outcome = AppOutcome(event.outcome) }
         }
     }
@@ -149,4 +140,16 @@ private final class ReceivedEvents: Sendable {
             try await Task.sleep(until: end, clock: .continuous)
         }
     }
+}
+
+/// How long the orchestrator waits for another node's agent. They are short because a user is waiting.
+package enum PeerTimeout {
+    /// For the first message of a stream. A node that recently timed out gets ``quick`` instead.
+    static let firstMessage = Duration.seconds(3)
+    /// Between two messages of a stream. The agent sends a heartbeat every second.
+    package static let silence = Duration.seconds(5)
+    /// For a request that the node forwards to a registry.
+    package static let registry = Duration.seconds(4)
+    /// For a request that the node answers from memory.
+    package static let quick = Duration.seconds(1)
 }

@@ -1,7 +1,7 @@
 import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
-import StellarState
+package import StellarState
 import StellarStore
 import SwiftProtobuf
 
@@ -76,7 +76,7 @@ struct StoreClients: StoreTransport {
 }
 
 extension StorePeer.State {
-    init(_ status: NodeView.Status) {
+    package init(_ status: NodeView.Status) {
         switch status {
         case .alive, .suspect, .unreachable: self = .alive
         case .dead: self = .dead

@@ -1,11 +1,11 @@
-import Glibc
+package import Glibc
 import StellarCore
-import StellarState
+package import StellarState
 import StellarSystem
 
 /// Small blocking file operations, for a thread pool.
-enum Disk {
-    static func makeDirectory(_ path: String, mode: mode_t = 0o755) throws(DiskError) {
+package enum Disk {
+    package static func makeDirectory(_ path: String, mode: mode_t = 0o755) throws(DiskError) {
         var made = path.isAbsolutePath ? "" : "."
         for part in path.pathParts {
             made += "/\(part)"
@@ -16,7 +16,8 @@ enum Disk {
     /// Writes a file so that a reader, or a crash, sees the old content or the new.
     ///
     /// - Parameter isDurable: it is the new one also after a power failure.
-    static func replace(_ path: String, with text: String, mode: mode_t = 0o644, isDurable: Bool = false) throws {
+    package static func replace(_ path: String, with text: String, mode: mode_t = 0o644, isDurable: Bool = false) throws
+    {
         do {
             try FileReplacement.replace(path, with: Array(text.utf8), mode: mode, isDurable: isDurable)
         } catch {
@@ -93,7 +94,7 @@ enum Disk {
     private static let replacedMark = " (deleted)"
 
     /// Removes a directory of files; one that is not there is fine. A link in it is removed, not followed.
-    static func removeDirectory(_ path: String) throws {
+    package static func removeDirectory(_ path: String) throws {
         for name in try names(in: path) {
             let file = "\(path)/\(name)"
             guard unlink(file) == 0 || errno == ENOENT else { throw failure("remove", file) }
@@ -101,14 +102,19 @@ enum Disk {
         guard rmdir(path) == 0 || errno == ENOENT else { throw failure("remove", path) }
     }
 
-    static func failure(_ verb: String, _ path: String, _ number: Int32 = errno) -> DiskError {
+    package static func failure(_ verb: String, _ path: String, _ number: Int32 = errno) -> DiskError {
         let code: ErrorCode = number == ENOSPC || number == EDQUOT ? .resourceExhausted : .failedPrecondition
         return DiskError(code, "cannot \(verb) \(path): \(String(cString: strerror(number)))")
     }
 }
 
 /// Why a file or a directory cannot be used.
-struct DiskError: DomainError {
-    var code: ErrorCode
-    var message: String
+package struct DiskError: DomainError {
+    package var code: ErrorCode
+    package var message: String
+
+    package init(code: ErrorCode, message: String) {
+        self.code = code
+        self.message = message
+    }
 }

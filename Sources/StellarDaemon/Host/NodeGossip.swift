@@ -1,7 +1,7 @@
 import Logging
 import NIOPosix
 import StellarCore
-import StellarGossip
+package import StellarGossip
 import StellarState
 import StellarStore
 import Synchronization
@@ -261,7 +261,7 @@ extension ClusterMember {
 }
 
 extension ClusterMember.State {
-    init(_ state: NodeState) {
+    package init(_ state: NodeState) {
         switch state {
         case .alive: self = .alive
         case .suspect: self = .suspect

@@ -7,6 +7,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Each invariant is violated once on purpose, so that a check that sees nothing does not pass for a cluster without

@@ -3,6 +3,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarSimulator
 
 /// Runs of whole clusters that seeds determine: in every scenario the invariants hold after the faults
 /// (``CommandLedger/Violation/Rule``).
@@ -15,29 +16,13 @@ struct DaemonScenarioTests {
             """
             \(scenario)
             \(outcome.violations.map(\.description).joined(separator: "\n"))
-            repeat with: .build/debug/stellar simulate --seeds \(seed)\(focus == .rollouts ? " --rollouts" : "")
+            repeat with: .build/debug/stellar-simulator --seeds \(seed)\(focus == .rollouts ? " --rollouts" : "")
             """
         )
     }
 
     @Test(arguments: UInt64(1)...128)
     func invariantsHold(seed: UInt64) async throws {
-        try await hold(seed)
-    }
-
-    /// A node returns after months, and its store drops a turn of a command that stays.
-    @Test func aDroppedTurnLeavesTheBook() async throws {
-        try await hold(348_343_275)
-    }
-
-    /// A node returns after months and goes on with a rollout. The node that deleted the app has forgotten that.
-    @Test func aTurnOfADeletedAppGoesWithTheDelete() async throws {
-        try await hold(2_816_700_019)
-    }
-
-    /// A split of months quarantines a command; a replica becomes `once` while the nodes are new.
-    @Test(arguments: [700_934, 800_598])
-    func whatTheDocumentsAllowIsNoViolation(seed: UInt64) async throws {
         try await hold(seed)
     }
 

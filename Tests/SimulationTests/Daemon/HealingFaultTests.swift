@@ -2,6 +2,7 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Healing on whole daemons, with one fault each.

@@ -3,6 +3,7 @@ import Testing
 
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Replicas that run once, or did, on a node that is cut off.

@@ -1,9 +1,12 @@
 import StellarCore
+import StellarSimulation
 import StellarStore
 import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarSimulator
+@testable import StellarState
 
 /// A node that is away until the others have forgotten a delete.
 struct LongAbsenceTests {
@@ -47,5 +50,78 @@ struct LongAbsenceTests {
         let outcome = try await outcome(isCutOff: isCutOff)
         #expect(outcome.isPurged, "otherwise nothing is shown")
         #expect(outcome.violations.isEmpty)
+    }
+
+    // MARK: Situations that random seeds found
+
+    /// Ends all faults, checks every invariant, and returns the violations with the versions that run.
+    private static func settle(_ cluster: ClusterSimulation) -> ([String], [String]) {
+        cluster.recover(SimulatedNetwork())
+        cluster.converge()
+        return (cluster.ledger.violations.map(\.description), cluster.versions)
+    }
+
+    /// The store drops the placements that only the absent node has, while the command stays.
+    @Test func droppedPlacementsLeaveTheCache() async throws {
+        let (moved, found) = try await ClusterSimulation.with(1) { cluster in
+            cluster.give(.create(try ClusterSimulation.shop("1")), about: "shop", on: 0)
+            cluster.run(for: .seconds(20))
+            cluster.cutOff(2)
+            cluster.run(for: .seconds(90))
+            let moved = cluster.counts[2]
+            cluster.crash(2)
+            cluster.passMonths()
+            return (moved, Self.settle(cluster))
+        }
+        #expect(moved == 3 && found == ([], ["1", "1", "1"]), "\(moved) \(found)")
+    }
+
+    /// The returning node goes on with its rollout, and the others have purged the app's tombstone.
+    @Test func aRolloutOfADeletedAppLeavesNoRecords() async throws {
+        let (rollout, found) = try await ClusterSimulation.with(1) { cluster in
+            cluster.give(.create(try ClusterSimulation.shop("1")), about: "shop", on: 0)
+            cluster.run(for: .seconds(20))
+            cluster.give(.create(try ClusterSimulation.shop("2")), about: "shop", on: 2)
+            cluster.run(for: .seconds(3))
+            let rollout = cluster.shop(on: 2)?.rollout?.state
+            cluster.crash(2)
+            cluster.give(.delete, about: "shop", on: 0)
+            cluster.run(for: .seconds(60))
+            cluster.passMonths()
+            return (rollout, Self.settle(cluster))
+        }
+        #expect(rollout == .running && found == ([], []), "\(found)")
+    }
+
+    @Test func aCommandFromAPartitionOfMonthsIsQuarantined() async throws {
+        let (isQuarantined, found) = try await ClusterSimulation.with(1) { cluster in
+            cluster.give(.create(try ClusterSimulation.shop("1")), about: "shop", on: 0)
+            cluster.run(for: .seconds(20))
+            cluster.cutOff(2)
+            cluster.run(for: .seconds(20))
+            cluster.give(.create(try ClusterSimulation.shop("2")), about: "shop", on: 2)
+            cluster.run(for: .seconds(60))
+            cluster.passMonths()
+            let found = Self.settle(cluster)
+            let quarantined = cluster.lives.flatMap { $0?.daemon?.store.snapshot().quarantined ?? [] }
+            return (quarantined.contains { $0.entry.key == StoreKey(StoreBucket.apps, "shop") }, found)
+        }
+        #expect(isQuarantined && found.0.isEmpty, "\(found)")
+    }
+
+    /// Daemons that have just started grant no leases, so the replica stops for a while.
+    @Test func aReplicaBecomesOnceInANewCluster() async throws {
+        let apps = try ["", #""availability": "once""#].map { try ClusterSimulation.shop("1", $0, replicas: 1) }
+        let found = try await ClusterSimulation.inOwnThread { directory in
+            let cluster = ClusterSimulation(seed: 1, directory: directory)
+            defer { cluster.end() }
+            for _ in 0..<3 { cluster.add() }
+            for app in apps {
+                cluster.run(for: .seconds(3))
+                cluster.give(.create(app), about: "shop", on: 0)
+            }
+            return Self.settle(cluster)
+        }
+        #expect(found == ([], ["1"]), "\(found)")
     }
 }

@@ -5,6 +5,7 @@ import Testing
 
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// An isolated node must not undo an outcome that another node reported to the user.

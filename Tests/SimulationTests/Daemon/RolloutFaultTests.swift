@@ -3,6 +3,7 @@ import StellarSimulation
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Rollouts on whole daemons, with one fault each.

@@ -4,6 +4,7 @@ import Testing
 
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 
 /// `sctl simulate`.
 struct ScriptTests {

@@ -5,6 +5,7 @@ import StellarTestKit
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// A simulated cluster with one app, `shop`, for tests of one fault each. The argument of its processes is its version.

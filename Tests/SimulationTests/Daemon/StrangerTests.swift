@@ -4,6 +4,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Nodes that do not exist, and nodes that do not do their part.

@@ -5,6 +5,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Clocks that were wrong, and what becomes of commands afterwards.

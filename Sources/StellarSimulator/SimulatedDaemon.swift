@@ -1,6 +1,7 @@
 import Logging
 import StellarAgent
 import StellarCore
+import StellarDaemon
 import StellarOrchestrator
 import StellarState
 import StellarStorage

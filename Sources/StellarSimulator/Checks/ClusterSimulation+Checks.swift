@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarDaemon
 import StellarOrchestrator
 import StellarSimulation
 import StellarState

@@ -27,8 +27,7 @@ struct SimulatedClients {
     }
 
     private mutating func command(_ cluster: ClusterSimulation) {
-        guard let index = cluster.up.randomElement(using: &random), let life = cluster.lives[index],
-            let daemon = life.daemon, let app = apps.randomElement(using: &random)
+        guard let index = cluster.up.randomElement(using: &random), let app = apps.randomElement(using: &random)
         else { return }
         let kind: CommandLedger.Command.Kind =
             switch Int.random(in: focus == .everything ? 0..<9 : -5..<7, using: &random) {
@@ -46,57 +45,7 @@ struct SimulatedClients {
                 )
             default: .delete
             }
-        let command = CommandLedger.Command(app: app, kind: kind, node: index, time: cluster.time)
-        let number = cluster.ledger.begin(command)
-        cluster.task(life) {
-            let outcome: CommandLedger.Command.Outcome
-            do { outcome = .acknowledged(try await Self.give(kind, app, daemon.apps)) } catch {
-                outcome = .failed(Cause(of: error))
-            }
-            let report = Self.report(of: kind, outcome, app: app, daemon.apps.context.cache.current)
-            cluster.ledger.end(number, outcome, at: cluster.time, report: report)
-        }
-    }
-
-    /// How a command's rollout ended, if the command's result says so.
-    private static func report(
-        of kind: CommandLedger.Command.Kind,
-        _ outcome: CommandLedger.Command.Outcome,
-        app: String,
-        _ cache: AppCache
-    ) -> CommandLedger.RolloutReport? {
-        // A scale does not always wait for the rollout.
-        if case .scale = kind { return nil }
-        guard let desired = cache.apps[app], let command = cache.versions[app]?.command else { return nil }
-        switch outcome {
-        case .acknowledged(command): break
-        case .failed(let error)
-        where error.message.hasSuffix("was rolled back") || error.message.hasPrefix("the rollout of"): break
-        default: return nil
-        }
-        return CommandLedger.RolloutReport(desired, command: command)
-    }
-
-    private static func give(
-        _ kind: CommandLedger.Command.Kind,
-        _ app: String,
-        _ apps: Orchestrator
-    ) async throws -> AppVersion.Write? {
-        let command: AppCommand
-        switch kind {
-        case .create(let app): command = .deploy(app)
-        case .scale(let service, let replicas): command = .scale("\(app).\(service)", replicas: replicas)
-        case .delete: command = .delete(app)
-        case .rollout(let change): command = .rollout(app, change)
-        case .rollback: command = try await apps.commands.rollbackCommand(for: app, to: "")
-        case .restart:
-            try await apps.restarts.restart(app) { _ in }
-            return nil
-        case .move(let id, let node):
-            _ = try await apps.volumeMover.move(id, to: node, report: { _ in }, copy: { _ in })
-            return nil
-        }
-        return try await apps.commands.run(command) { _ in }
+        cluster.give(kind, about: app, on: index)
     }
 
     private mutating func newApp(_ name: String) -> App {
@@ -130,5 +79,63 @@ struct SimulatedClients {
             (service.isGlobal, service.replicas) = (true, 1)
         }
         return service
+    }
+}
+
+extension ClusterSimulation {
+    /// Starts a command on a node, if its daemon is running, and records the outcome in the ledger.
+    func give(_ kind: CommandLedger.Command.Kind, about app: String, on index: Int) {
+        guard let life = lives[index], let daemon = life.daemon else { return }
+        let command = CommandLedger.Command(app: app, kind: kind, node: index, time: self.time)
+        let number = self.ledger.begin(command)
+        task(life) {
+            let outcome: CommandLedger.Command.Outcome
+            do { outcome = .acknowledged(try await Self.result(of: kind, app, daemon.apps)) } catch {
+                outcome = .failed(Cause(of: error))
+            }
+            let report = Self.report(of: kind, outcome, app: app, daemon.apps.context.cache.current)
+            self.ledger.end(number, outcome, at: self.time, report: report)
+        }
+    }
+
+    /// How a command's rollout ended, if the command's result says so.
+    private static func report(
+        of kind: CommandLedger.Command.Kind,
+        _ outcome: CommandLedger.Command.Outcome,
+        app: String,
+        _ cache: AppCache
+    ) -> CommandLedger.RolloutReport? {
+        // A scale does not always wait for the rollout.
+        if case .scale = kind { return nil }
+        guard let desired = cache.apps[app], let command = cache.versions[app]?.command else { return nil }
+        switch outcome {
+        case .acknowledged(command): break
+        case .failed(let error)
+        where error.message.hasSuffix("was rolled back") || error.message.hasPrefix("the rollout of"): break
+        default: return nil
+        }
+        return CommandLedger.RolloutReport(desired, command: command)
+    }
+
+    private static func result(
+        of kind: CommandLedger.Command.Kind,
+        _ app: String,
+        _ apps: Orchestrator
+    ) async throws -> AppVersion.Write? {
+        let command: AppCommand
+        switch kind {
+        case .create(let app): command = .deploy(app)
+        case .scale(let service, let replicas): command = .scale("\(app).\(service)", replicas: replicas)
+        case .delete: command = .delete(app)
+        case .rollout(let change): command = .rollout(app, change)
+        case .rollback: command = try await apps.commands.rollbackCommand(for: app, to: "")
+        case .restart:
+            try await apps.restarts.restart(app) { _ in }
+            return nil
+        case .move(let id, let node):
+            _ = try await apps.volumeMover.move(id, to: node, report: { _ in }, copy: { _ in })
+            return nil
+        }
+        return try await apps.commands.run(command) { _ in }
     }
 }

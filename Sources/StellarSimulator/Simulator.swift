@@ -1,10 +1,11 @@
 import StellarCore
+import StellarDaemon
 import StellarOrchestrator
 import StellarSimulation
 import StellarState
 import StellarSystem
 
-/// `stellar simulate`: runs clusters of this program's daemons in simulated time. It needs no root, no network and no containerd.
+/// Runs clusters of Stellar daemons in simulated time. It needs no root, no network and no containerd.
 package enum Simulator {
     /// Plays the script of a file.
     ///

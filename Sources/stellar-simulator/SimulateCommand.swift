@@ -1,11 +1,12 @@
 import ArgumentParser
 import Glibc
-import StellarDaemon
+import StellarSimulator
 
-/// `stellar simulate`: what would happen to a cluster.
+/// The cluster simulator. `sctl simulate` starts it.
+@main
 struct SimulateCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "simulate",
+        commandName: "stellar-simulator",
         abstract: "Show what failures would do to apps, without a cluster (see: sctl simulate --help)."
     )
 

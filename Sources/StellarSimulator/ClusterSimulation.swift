@@ -1,6 +1,7 @@
 import Glibc
 import StellarAgent
 import StellarCore
+import StellarDaemon
 import StellarGossip
 import StellarSimulation
 import StellarState

@@ -1,4 +1,5 @@
 import StellarCore
+import StellarDaemon
 import StellarSimulation
 import StellarState
 import StellarStore

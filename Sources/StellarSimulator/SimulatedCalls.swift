@@ -1,5 +1,6 @@
 import StellarAgent
 import StellarCore
+import StellarDaemon
 import StellarOrchestrator
 import StellarSimulation
 import StellarState
@@ -35,7 +36,7 @@ extension ClusterSimulation {
     func call<R: Sendable>(
         _ index: Int,
         from caller: SimulatedLife,
-        silence: Duration = RemoteNode.silence,
+        silence: Duration = PeerTimeout.silence,
         limit: Duration? = nil,
         _ body: @escaping @Sendable (SimulatedDaemon) async throws -> R
     ) async throws -> R {
@@ -145,17 +146,17 @@ struct SimulatedRemoteNode: AppNode {
     let cluster: ClusterSimulation
 
     func responds() async -> Bool {
-        (try? await cluster.call(index, from: life, limit: RemoteNode.quickLimit) { $0.node.responds() }) ?? false
+        (try? await cluster.call(index, from: life, limit: PeerTimeout.quick) { $0.node.responds() }) ?? false
     }
 
     func records(of app: String, newerThan known: AppVersion?) async -> AppRecords? {
-        try? await cluster.call(index, from: life, limit: RemoteNode.quickLimit) {
+        try? await cluster.call(index, from: life, limit: PeerTimeout.quick) {
             $0.node.records(of: app, newerThan: known)
         }
     }
 
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage {
-        try await cluster.call(index, from: life, limit: RemoteNode.registryLimit) {
+        try await cluster.call(index, from: life, limit: PeerTimeout.registry) {
             try await $0.node.resolve(image, policy)
         }
     }

@@ -1,0 +1,27 @@
+@testable import StellarCore
+@testable import StellarOrchestrator
+@testable import StellarState
+@testable import StellarStore
+
+/// The records of an app, one `KEY VALUE` on each line, with the revision first. A line may also be a pending command.
+@Sendable func fuzzAppRecords(_ input: [UInt8]) {
+    let lines = input.split(separator: UInt8(ascii: "\n")).map { $0.split(separator: UInt8(ascii: " "), maxSplits: 1) }
+    let entries = lines.enumerated().flatMap { index, parts in
+        let key = String(decoding: parts.first ?? [], as: UTF8.self)
+        return (index == 0 ? [StoreBucket.apps] : [StoreBucket.rollouts, StoreBucket.placements]).map { bucket in
+            let stamp = StoreStamp(rawValue: UInt64(index + 1))
+            return StoreEntry(StoreKey(bucket, key), parts.dropFirst().first.map(Array.init), stamp: stamp, origin: "a")
+        }
+    }
+    guard let revision = entries.first, let records = AppRecords(revision: revision, others: entries) else { return }
+    require(
+        records == AppRecords(revision: revision, others: entries.reversed()),
+        "the order of arrival does not matter"
+    )
+    let desired = try? records.merged()
+    _ = desired?.slots(on: "a")
+    for case let record? in entries.map({ $0.value.flatMap { PendingCommand.Record($0) } }) {
+        _ = record.command.summary(given: desired)
+        _ = record.command.imagesToResolve(in: desired)
+    }
+}
