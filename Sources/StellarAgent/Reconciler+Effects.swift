@@ -154,7 +154,7 @@ extension Reconciler {
     /// Waits until no proxy has requests under way for a slot that is about to stop.
     private func drain(_ id: ContainerID) async {
         guard let replica = machines[id]?.withdrawn.take() else { return }
-        await drained(id, replica)
+        await cluster.drain(id, replica: replica)
     }
 
     private func observe(_ slot: Slot, isBegun: Bool) async throws -> SlotObservation {
@@ -231,8 +231,8 @@ extension Reconciler {
             async let check = runner.healthCheck(slot.service)
             var running =
                 isNew
-                ? try await runner.bringUp(slot, address, report: report)
-                : try await runner.restart(slot, address, report: report)
+                ? try await runner.bringUp(slot, address, report: report, permit: permit)
+                : try await runner.restart(slot, address, report: report, permit: permit)
             running.check = await check
             return .started(running)
         } catch let failure as SlotFailure where failure.hasRun {

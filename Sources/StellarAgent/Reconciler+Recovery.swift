@@ -53,9 +53,9 @@ extension Reconciler {
             "found containers of no known app; waiting for the other nodes' records before removing them",
             metadata: ["ids": "\(strays.sorted().joined(separator: ", "))", "for": "\(GoDuration.format(recordsWait))"]
         )
-        queue.submit { [weak self, awaitsOthers, recordsWait, clock] in
+        queue.submit { [weak self, cluster, recordsWait, clock] in
             let end = clock.now + recordsWait
-            while await awaitsOthers(), clock.now < end {
+            while await cluster.awaitsOthers(), clock.now < end {
                 guard (try? await clock.sleep(for: .milliseconds(100))) != nil else { return }
             }
             await self?.remove(strays)

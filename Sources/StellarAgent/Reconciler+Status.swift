@@ -5,64 +5,42 @@ import StellarStorage
 package import StellarStore
 import StellarSystem
 
-/// The facts that this node reports of its slots.
+/// Publishes the status of this node and its replicas.
 extension Reconciler {
-    /// A create changes a slot's state several times within tenths of a second; the others need the last of them.
+    /// Status changes are batched for this long, because a starting replica changes state several times in quick succession.
     static let statusDelay = Duration.milliseconds(200)
 
-    /// Reports what changes, until cancelled.
+    /// Publishes replica status whenever it changes, until cancelled.
     package nonisolated func reportStatus() async {
-        for await _ in statusNews {
-            guard (try? await clock.sleep(for: Self.statusDelay)) != nil else { return }
-            do {
-                _ = try await writeStatus()
-            } catch {
-                logger.warning(
-                    "cannot report what runs here; retrying",
-                    metadata: ["reason": "\(Cause(of: error).message)"]
-                )
-                guard (try? await clock.sleep(for: Self.period)) != nil else { return }
-                statusSignal.yield()
-            }
+        let controller = Controller(failure: "cannot report replica status", clock: clock, logger: logger)
+        await controller.run(on: [statusNews], waitsFirst: true) {
+            try await clock.sleep(for: Self.statusDelay)
+            _ = try await writeStatus()
         }
     }
 
-    /// Reports what this machine is, until cancelled: again, where this node was forgotten and came back.
+    /// Publishes this node's hardware, and publishes it again if the node is forgotten while it is alive. Runs until cancelled.
     package nonisolated func keepReporting(_ capacity: NodeCapacity) async {
-        let (facts, key) = (store.changes(in: StoreBucket.nodes), NodeStatusKeys.infoKey(node.id))
-        await report(capacity)
-        for await _ in facts where store.entry(key.bucket, key.key)?.isTombstone == true {
-            await report(capacity)
-        }
-    }
-
-    /// Reports what this machine is, where that is not reported yet. The next start tries again.
-    package nonisolated func report(_ capacity: NodeCapacity) async {
-        let key = NodeStatusKeys.infoKey(node.id)
-        guard store.entry(key.bucket, key.key)?.value != capacity.encoded else { return }
-        do {
-            try await store.write([StoreChange(key, capacity.encoded)])
-        } catch {
-            logger.warning(
-                "cannot report what this machine is",
-                metadata: ["reason": "\(Cause(of: error).message)"]
-            )
+        let controller = Controller(failure: "cannot report this node's hardware", clock: clock, logger: logger)
+        await controller.run(on: [store.changes(in: Tables.nodeInfo)]) {
+            // Do not correct other values: two nodes with the same name would overwrite each other forever.
+            guard !controller.lastRunSucceeded || store.isForgotten(node.id) else { return }
+            try await store.update(node.id, in: Tables.nodeInfo, to: capacity)
         }
     }
 
     /// Reports it where this node cannot run containers: other nodes take them over. A containerd that restarts is back before the
     /// second pass.
     func reportTrouble() async {
-        let key = NodeStatusKeys.troubleKey(node.id)
-        let isReported = store.value(key.bucket, key.key) != nil
+        let isReported = store.contains(node.id, in: Tables.nodeTrouble)
         passesInTrouble = problem == nil ? 0 : passesInTrouble + 1
         if let problem, passesInTrouble > 1, !isReported {
             let trouble = NodeTrouble(reason: problem, since: clock.unixSeconds)
-            _ = try? await store.write([StoreChange(key, trouble.encoded)])
+            try? await store.update(node.id, in: Tables.nodeTrouble, to: trouble)
         } else if problem == nil, isReported {
-            _ = try? await store.write([StoreChange(key, nil)])
+            try? await store.update(node.id, in: Tables.nodeTrouble, to: nil)
         }
-        await announce(passesInTrouble > 1 && store.trouble(of: node.id) == nil)
+        await cluster.announce(isUnfit: passesInTrouble > 1 && store.trouble(of: node.id) == nil)
     }
 
     /// Writes what is not reported yet.
@@ -78,8 +56,8 @@ extension Reconciler {
     /// - Returns: The facts of all slots of these apps, whenever they were written.
     package func currentStatus(of apps: Set<String>) async throws -> [StoreEntry] {
         let written = try await writeStatus()
-        let present = apps.sorted().flatMap {
-            store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.prefix(node.id) + "slots/\($0).")
+        let present = store.entries(in: Tables.replicas, under: node.id).filter { entry in
+            Tables.replicas.key(of: entry).map { apps.contains($0.child.app) } ?? false
         }
         return present + written.filter { !present.contains($0) }
     }
@@ -87,33 +65,31 @@ extension Reconciler {
     /// Makes known what this node reported as running before its daemon started, where the process is still there. The first pass
     /// finds out the rest.
     package nonisolated func announceKnown() {
-        for entry in store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.prefix(node.id) + "slots/") {
-            guard let (_, id) = NodeStatusKeys.slot(entry.key.key),
-                let fact = entry.value.flatMap({ ReplicaStatus($0) }),
-                let process = Int32(exactly: fact.pid), let sample = runner.processes.sample(fact.pid), process > 0,
-                !sample.hasEnded
+        for row in store.rows(in: Tables.replicas, under: node.id) {
+            guard let process = Int32(exactly: row.value.pid), process > 0,
+                let sample = runner.processes.sample(row.value.pid), !sample.hasEnded
             else { continue }
-            directory.set(id, on: node.id, fact.replica)
+            directory.set(row.key.child, on: node.id, row.value.replica)
         }
     }
 
     private func statusChanges() -> [StoreChange] {
-        var reported: [StoreKey: [UInt8]] = [:]
-        for entry in store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.prefix(node.id) + "slots/") {
-            reported[entry.key] = entry.value
+        var reported: [ContainerID: StoreEntry] = [:]
+        for entry in store.entries(in: Tables.replicas, under: node.id) {
+            if let key = Tables.replicas.key(of: entry) { reported[key.child] = entry }
         }
         var changes: [StoreChange] = []
         for (id, status) in statuses.sorted(by: { $0.key < $1.key }) {
-            let key = NodeStatusKeys.slotKey(node.id, id)
-            let before = reported.removeValue(forKey: key)
-            // After a start of the daemon: the last report holds until the first pass.
+            let before = reported.removeValue(forKey: id)
+            // After a daemon restart, keep the previous report until the replica has been observed.
             if status.state == .waiting, before != nil { continue }
             let desired = machines[id]?.desired
             let endpoints = desired?.slot.service.endpoints ?? []
-            let value = ReplicaStatus(status, endpoints: endpoints, specification: desired?.specification).encoded
-            if before != value { changes.append(StoreChange(key, value)) }
+            let value = ReplicaStatus(status, endpoints: endpoints, specification: desired?.specification)
+            let change = Tables.replicas.put(value, at: NestedKey(node.id, id))
+            if before?.value != change.value { changes.append(change) }
         }
-        return changes + reported.keys.sorted().map { StoreChange($0, nil) }
+        return changes + reported.keys.sorted().map { Tables.replicas.delete(NestedKey(node.id, $0)) }
     }
 }
 

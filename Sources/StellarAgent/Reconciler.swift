@@ -29,13 +29,8 @@ package actor Reconciler {
     let slotJournal: SlotJournal
     package nonisolated let addresses: IPAllocator
     package nonisolated let directory: ServiceDirectory
-    /// Whether records of other nodes may still be missing here.
-    package nonisolated let awaitsOthers: @Sendable () async -> Bool
+    nonisolated let cluster: any ClusterPort
     let recordsWait: Duration
-    /// Returns when no proxy has requests under way for a replica, or after a limit.
-    package nonisolated let drained: @Sendable (ContainerID, Replica) async -> Void
-    /// Says without the disk whether this node cannot run containers.
-    package nonisolated let announce: @Sendable (_ isUnfit: Bool) async -> Void
     package nonisolated let clock: HostClock
     package nonisolated let start: ContinuousClock.Instant
     package nonisolated let logger: Logger
@@ -74,12 +69,10 @@ package actor Reconciler {
         journal: SlotJournal,
         addresses: IPAllocator,
         directory: ServiceDirectory,
-        awaitsOthers: @escaping @Sendable () async -> Bool = { false },
+        cluster: any ClusterPort,
         recordsWait: Duration = Reconciler.recordsLimit,
-        drained: @escaping @Sendable (ContainerID, Replica) async -> Void = { _, _ in },
-        announce: @escaping @Sendable (Bool) async -> Void = { _ in },
-        leases: Leases? = nil,
-        events: EventLog = EventLog(),
+        leases: Leases,
+        events: EventLog,
         clock: HostClock = .system,
         logger: Logger
     ) {
@@ -88,15 +81,11 @@ package actor Reconciler {
         slotJournal = journal
         self.addresses = addresses
         self.directory = directory
-        self.awaitsOthers = awaitsOthers
+        self.cluster = cluster
         self.recordsWait = recordsWait
-        (self.drained, self.announce, self.events) = (drained, announce, events)
-        self.leases =
-            leases
-            ?? Leases(own: node.id, book: LeaseTable(clock: clock), others: NoOtherNodes(), nodes: { [] }, clock: clock)
+        self.events = events
+        self.leases = leases
         self.clock = clock
-        var runner = runner
-        runner.permit = { [leases = self.leases] in try await Self.permit($0, book.current, leases) }
         self.runner = runner
         start = clock.now
         self.logger = logger
@@ -104,6 +93,7 @@ package actor Reconciler {
     }
 
     package nonisolated var store: any StorePort { book.store }
+    package nonisolated func awaitsOthers() async -> Bool { await cluster.awaitsOthers() }
     package nonisolated var now: SlotTime { SlotTime(clock) }
 
     /// Reads the desired state and the journal. Nothing of the host is touched.
@@ -138,6 +128,12 @@ package actor Reconciler {
     /// Works until cancelled: jobs, the events of containerd, and a pass every ``period``.
     package func run(events: some AsyncSequence<RuntimeSignal, Never> & Sendable) async {
         let (queue, book, changes, clock) = (queue, book, book.changes(), clock)
+        let resync = Controller(
+            failure: "cannot check the containers",
+            interval: Self.period,
+            clock: clock,
+            logger: logger
+        )
         await withDiscardingTaskGroup { group in
             group.addTask { await queue.run() }
             group.addTask { [weak self] in
@@ -149,10 +145,7 @@ package actor Reconciler {
                 for await event in events { await self?.handle(event) }
             }
             group.addTask { [weak self] in
-                while !Task.isCancelled {
-                    try? await clock.sleep(for: Self.period)
-                    await self?.pass()
-                }
+                await resync.run(waitsFirst: true) { [weak self] in await self?.pass() }
             }
         }
     }

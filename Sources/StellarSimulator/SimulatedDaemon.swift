@@ -59,22 +59,21 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
                 processes: host,
                 probes: host,
                 puller: ImagePuller(runtime: host),
+                sandbox: host,
                 clock: clock
             ),
             book: LiveAppCache(store: store, clock: clock, logger: Self.silent),
             journal: SlotJournal(database: database),
             addresses: addresses,
             directory: directory,
-            awaitsOthers: {
-                let isAlone = !cluster.views(of: life.index).contains { !$0.isSelf && $0.status == .alive }
-                return isAlone || !store.hasSynced
-            },
+            cluster: SimulatedClusterPort(life: life, cluster: cluster, store: store),
             leases: Leases(
                 own: own.id,
                 book: leases,
                 others: SimulatedLeases(life: life, cluster: cluster),
                 nodes: { Set(store.machines) },
-                clock: clock
+                clock: clock,
+                logger: Self.silent
             ),
             events: EventLog { cluster.onEvent(life.index, $0) },
             clock: clock,

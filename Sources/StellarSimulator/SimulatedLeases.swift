@@ -69,3 +69,22 @@ extension ClusterSimulation {
     /// After a daemon was away, it has a lease's term to find out.
     private static let outageLimit: Int64 = 45_000_000_000
 }
+
+/// A simulated node has no proxy to drain, and its disk never fills up.
+struct SimulatedClusterPort: ClusterPort {
+    let life: SimulatedLife
+    let cluster: ClusterSimulation
+    let store: any StorePort
+
+    func awaitsOthers() -> Bool {
+        let isAlone = !cluster.views(of: life.index).contains { !$0.isSelf && $0.status == .alive }
+        return isAlone || !store.hasSynced
+    }
+
+    func drain(_ id: ContainerID, replica: Replica) {}
+    func announce(isUnfit: Bool) {}
+}
+
+extension SimulatedHost: SandboxPort {
+    func prepareSandbox(for slot: Slot) {}
+}

@@ -302,7 +302,7 @@ struct AppsOnManyNodesTests {
         try await FakeNodes.with(["n1", "n2"]) { nodes in
             for (name, platform) in [("n1", "linux/amd64"), ("n2", "linux/arm64")] {
                 let capacity = NodeCapacity(platform: platform, cpuMillis: 4000, memory: 8 << 30)
-                try await nodes[name].reconciler.report(capacity)
+                try await nodes[name].store.update(name, in: Tables.nodeInfo, to: capacity)
             }
             try await nodes.exchange("n1", "n2")
             let image = "docker.io/library/arm:latest"
@@ -499,7 +499,7 @@ struct AppsOnManyNodesTests {
             pinned.services[0].replicas = 1
             try await first.apps.create(pinned) { _ in }
             try await first.store.write([
-                StoreChange(StoreBucket.network, NetworkKeys.subnet("n2"), Array("172.16.4.0/22".utf8))
+                StoreChange(Tables.subnets.storeKey("n2"), Array("172.16.4.0/22".utf8))
             ])
             /// The number of serving replicas when only `responding` refuses connections and the rest is silent.
             func serving(

@@ -36,9 +36,9 @@ struct ForgottenNodesTests {
         try await FakeStoreNetwork.with(["a"]) { _, stores in
             let store = try #require(stores["a"])
             let names = ["alive", "dead", "left", "known", "new"]
-            for name in names.dropLast() { try await store.write([StoreChange(NodeStatusKeys.infoKey(name), [1])]) }
+            for name in names.dropLast() { try await store.write([StoreChange(Tables.nodeInfo.storeKey(name), [1])]) }
             for name in ["alive", "dead", "left"] {
-                try await store.write([StoreChange(NodeStatusKeys.infoKey(name), nil)])
+                try await store.write([StoreChange(Tables.nodeInfo.storeKey(name), nil)])
             }
             var members = names.map { name in
                 let state: ClusterMember.State = name == "alive" ? .alive : name == "left" ? .left : .dead

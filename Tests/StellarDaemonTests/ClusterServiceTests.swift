@@ -112,7 +112,7 @@ struct ClusterServiceTests {
             #expect(outcomes.filter { !$0.error.isEmpty }.map(\.node) == ["gone"], "a dead node learns of it later")
             #expect(nodes.values.allSatisfy { $0.gossip.done == ["forget dead"] })
             // Where a node learns of it that is down now.
-            let key = NodeStatusKeys.infoKey("dead")
+            let key = Tables.nodeInfo.storeKey("dead")
             #expect(a.store.entry(key.bucket, key.key)?.isTombstone == true)
             for (name, code) in [("a", RPCCode.failedPrecondition), ("gone", .failedPrecondition), ("none", .notFound)]
             {

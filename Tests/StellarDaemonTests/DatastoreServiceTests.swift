@@ -103,7 +103,7 @@ struct DatastoreServiceTests {
             try await datastore.set("mine", "kept", Data([1]))
             try await datastore.set("mine", "changed", Data([1]))
             try await store.write([
-                StoreChange(StoreBucket.nodes, "a/info", [1]), StoreChange(StoreBucket.network, "subnets.a", [1]),
+                StoreChange(StoreBucket.nodes, "info/a", [1]), StoreChange(StoreBucket.network, "subnets.a", [1]),
                 StoreChange(StoreBucket.access, "credential/alice", [1]),
                 StoreChange(StoreBucket.network, "subnets.gone", [1]),
             ])
@@ -112,7 +112,7 @@ struct DatastoreServiceTests {
             try await datastore.delete("mine", "kept")
             try await datastore.set("mine", "new", Data([3]))
             try await store.write([
-                StoreChange(StoreBucket.nodes, "a/info", [2]), StoreChange(StoreBucket.network, "subnets.a", [2]),
+                StoreChange(StoreBucket.nodes, "info/a", [2]), StoreChange(StoreBucket.network, "subnets.a", [2]),
                 StoreChange(StoreBucket.access, "credential/alice", nil),
                 StoreChange(StoreBucket.access, "revoked/1", [1]),
                 StoreChange(StoreBucket.network, "subnets.gone", nil),
@@ -124,7 +124,7 @@ struct DatastoreServiceTests {
             #expect(try await datastore.search("mine").map(\.key) == ["changed", "kept"])
             #expect(try await datastore.get("mine", "changed") == Data([1]))
             // The subnets in use stay.
-            #expect(store.value(StoreBucket.nodes, "a/info")?.value == [2])
+            #expect(store.value(StoreBucket.nodes, "info/a")?.value == [2])
             #expect(store.value(StoreBucket.network, "subnets.a")?.value == [2])
             #expect(store.value(StoreBucket.network, "subnets.gone")?.value == nil)
 

@@ -59,7 +59,7 @@ struct FakeClusterNode: Sendable {
                 )
                 let path = "\(directory)/\(name).json"
                 let runtime = ContainerRuntime(address: "\(directory)/none.sock", namespace: "x", logger: silent)
-                let clients = NodeClients(tls: nil, logger: silent)
+                let clients = NodeClients(tls: nil, isRemoved: { _ in false }, logger: silent)
                 let database = try await Database.open(path: "\(directory)/\(name).db")
                 let store = try await ReplicatedStore.alone(database, node: name)
                 let cluster = ClusterOperations(
@@ -75,7 +75,14 @@ struct FakeClusterNode: Sendable {
                     problems: { ["\(name) is not well"] },
                     peers: { await cluster.nodes().filter { !$0.isSelf && $0.status == .alive } }
                 )
-                let peer = PeerNodeService(cluster: cluster, health: health, runtime: runtime).service
+                let peer = PeerNodeService(
+                    cluster: cluster,
+                    health: health,
+                    runtime: runtime,
+                    drain: { _ in },
+                    holder: { _ in nil },
+                    lease: { _, _, _ in [:] }
+                ).service
                 let server = RPCServer(
                     services: [
                         ClusterService(cluster: cluster, health: health, runtime: runtime).service, health.service,

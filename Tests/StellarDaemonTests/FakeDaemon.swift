@@ -2,6 +2,7 @@ import Logging
 import StellarCore
 import StellarStorage
 import StellarStore
+import StellarSystem
 import StellarTestKit
 
 @testable import StellarAgent
@@ -61,14 +62,23 @@ struct FakeDaemon: Sendable {
                 files: host,
                 processes: host,
                 probes: host,
-                puller: ImagePuller(runtime: host)
+                puller: ImagePuller(runtime: host),
+                sandbox: host
             ),
             book: LiveAppCache(store: store, logger: logger),
             journal: SlotJournal(database: database),
             addresses: addresses,
             directory: directory,
-            awaitsOthers: awaitsOthers,
+            cluster: FakeClusterPort(isWaiting: awaitsOthers),
             recordsWait: recordsWait,
+            leases: Leases(
+                own: node.id,
+                book: LeaseTable { _ in },
+                others: NoOtherNodes(),
+                nodes: { [] },
+                logger: logger
+            ),
+            events: EventLog { _ in },
             logger: logger
         )
         try await reconciler.load()
@@ -83,4 +93,20 @@ struct FakeDaemon: Sendable {
         await reconciler.run(events: events)
         _ = await (resumed, reported)
     }
+}
+
+private struct FakeClusterPort: ClusterPort {
+    var isWaiting: @Sendable () async -> Bool
+
+    func awaitsOthers() async -> Bool { await isWaiting() }
+    func drain(_ id: ContainerID, replica: Replica) {}
+    func announce(isUnfit: Bool) {}
+}
+
+private struct NoOtherNodes: LeasePort {
+    func claim(_ claims: [LeaseClaim], sent: MonotonicTime) -> [String: [ContainerID: String]] { [:] }
+}
+
+extension FakeHost: SandboxPort {
+    func prepareSandbox(for slot: Slot) {}
 }

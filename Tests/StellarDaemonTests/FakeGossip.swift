@@ -27,6 +27,7 @@ final class FakeGossip: GossipPort {
     func set(roundTrips: [String: Duration]) { state.withLock { $0.roundTrips = roundTrips } }
 
     func members() async -> [ClusterMember] { state.withLock { $0.members } }
+    func changes() -> any AsyncSequence & Sendable { AsyncStream<Void> { $0.finish() } }
     func peers() async -> [JoinAddress] { state.withLock { $0.peers } }
     func roundTrips() async -> [String: Duration] { state.withLock { $0.roundTrips } }
     func problems() async -> [String] { [] }

@@ -143,7 +143,7 @@ struct HealingTests {
             let advice = try await nodes["n1"].view.why("demo").last ?? ""
             #expect(advice.hasSuffix("If n2 does not come back: sctl cluster forget --move-apps n2."), "\(advice)")
             for value in [[UInt8(1)], nil] {
-                try await nodes["n1"].store.write([StoreChange(NodeStatusKeys.infoKey("n2"), value)])
+                try await nodes["n1"].store.write([StoreChange(Tables.nodeInfo.storeKey("n2"), value)])
             }
             let later = try await nodes["n1"].view.why("demo").last ?? ""
             #expect(later.contains("n2 was forgotten. To move it, ") && !later.contains("sctl"), "\(later)")

@@ -100,7 +100,7 @@ import Testing
 
     /// Other nodes that can be cut off.
     private final class Others: LeasePort {
-        let books = [LeaseTable(), LeaseTable()]
+        let books = [LeaseTable { _ in }, LeaseTable { _ in }]
         let isCut = Mutex(false)
 
         func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
@@ -110,7 +110,13 @@ import Testing
     }
 
     private static func leases(_ others: Others) -> Leases {
-        Leases(own: "a", book: LeaseTable(), others: others, nodes: { ["a", "b", "c"] })
+        Leases(
+            own: "a",
+            book: LeaseTable { _ in },
+            others: others,
+            nodes: { ["a", "b", "c"] },
+            logger: FakeClusterNode.silent
+        )
     }
 
     @Test(.timeLimit(.minutes(5))) func aLeaseThatCannotBeRenewedIsLostAfterHalfItsTerm() async throws {
@@ -142,10 +148,11 @@ import Testing
         )
         let leases = Leases(
             own: "a",
-            book: LeaseTable(clock: clock),
+            book: LeaseTable(clock: clock) { _ in },
             others: others,
             nodes: { ["a", "b", "c"] },
-            clock: clock
+            clock: clock,
+            logger: FakeClusterNode.silent
         )
         try await leases.acquire(Self.slot, term: Self.term)
         try await leases.check(Self.slot)

@@ -92,13 +92,13 @@ struct MovingTests {
     /// People forget the node of a replica; another one has a copy of its volume.
     @Test func aReplicaOfAForgottenNodeStartsWhereTheCopyIs() async throws {
         try await with { nodes in
-            let key = NodeStatusKeys.volumeKey("n3", VolumeID(replica: id, name: "data"))
+            let key = Tables.volumes.storeKey(NestedKey("n3", VolumeID(replica: id, name: "data")))
             try await nodes["n3"].store.write([StoreChange(key, VolumeStatus(createdAt: 1).encoded)])
             nodes.takeDown("n1")
             try await Task.sleep(for: .seconds(2))
             #expect(nodes.running.filter { $0.key != "n1" }.values.joined().isEmpty)
             for value in [[UInt8(1)], nil] {
-                try await nodes["n2"].store.write([StoreChange(NodeStatusKeys.infoKey("n1"), value)])
+                try await nodes["n2"].store.write([StoreChange(Tables.nodeInfo.storeKey("n1"), value)])
             }
             try await eventually("it runs with the copy") { nodes.running["n3"] == ["demo.db.0"] ? true : nil }
         }

@@ -70,7 +70,7 @@ struct NodeNetworkTests {
 
         /// Receives a claim that another node wrote long ago.
         func receiveClaim(_ subnet: IPv4Subnet?, of node: String) async throws {
-            let key = StoreKey(StoreBucket.network, NetworkKeys.subnet(node))
+            let key = Tables.subnets.storeKey(node)
             let value = Array(try #require(subnet).description.utf8)
             try await b.take([StoreEntry(key, value, stamp: StoreStamp(rawValue: 1), origin: node)])
         }
@@ -217,7 +217,7 @@ struct NodeNetworkTests {
                 let second = try #require(Self.second)
                 try await pair.receiveClaim(second, of: "a")
                 let fact = NetworkStatus(address: IPv4Address(10, 0, 0, 1), mode: .routes)
-                let key = NodeStatusKeys.networkKey("a")
+                let key = Tables.nodeNetwork.storeKey("a")
                 try await pair.b.take([StoreEntry(key, fact.encoded, stamp: StoreStamp(rawValue: 2), origin: "a")])
                 try await eventually("it is reached without masquerade") {
                     pair.host.reachable == [second] ? true : nil
@@ -311,10 +311,10 @@ struct NodeNetworkTests {
             try await running(node) {
                 try await holdsTheFirstSubnet(pair, node)
                 try await eventually("there are none") { routes() == [] ? true : nil }
-                let claim = StoreChange(StoreBucket.network, NetworkKeys.subnet("a"), Array("172.16.8.0/22".utf8))
+                let claim = StoreChange(Tables.subnets.storeKey("a"), Array("172.16.8.0/22".utf8))
                 for address in [IPv4Address(10, 0, 0, 1), IPv4Address(10, 0, 0, 9)] {
                     let fact = NetworkStatus(address: address, mode: .routes, mtu: 1400).encoded
-                    try await pair.a.write([claim, StoreChange(NodeStatusKeys.networkKey("a"), fact)])
+                    try await pair.a.write([claim, StoreChange(Tables.nodeNetwork.storeKey("a"), fact)])
                     try await eventually("\(address)") { routes() == ["172.16.8.0/22 via \(address)"] ? true : nil }
                 }
                 // Each node reports the largest packet of its link.
@@ -323,7 +323,7 @@ struct NodeNetworkTests {
                 try await eventually("this node reports its own") { pair.a.network(of: "b") == reported ? true : nil }
                 #expect(await node.problems() == [])
                 // Node a is forgotten.
-                try await pair.a.write([StoreChange(StoreBucket.network, NetworkKeys.subnet("a"), nil)])
+                try await pair.a.write([StoreChange(Tables.subnets.storeKey("a"), nil)])
                 try await eventually("withdrawn") { routes() == [] ? true : nil }
             }
         }
@@ -337,9 +337,9 @@ struct NodeNetworkTests {
             #expect(pair.host.guards.own != nil && pair.host.used.isEmpty)
             try await running(node) {
                 try await holdsTheFirstSubnet(pair, node)
-                let claim = StoreChange(StoreBucket.network, NetworkKeys.subnet("c"), Array("172.16.4.0/22".utf8))
+                let claim = StoreChange(Tables.subnets.storeKey("c"), Array("172.16.4.0/22".utf8))
                 let fact = NetworkStatus(address: IPv4Address(10, 0, 0, 3), mode: .routes)
-                try await pair.a.write([claim, StoreChange(NodeStatusKeys.networkKey("c"), fact.encoded)])
+                try await pair.a.write([claim, StoreChange(Tables.nodeNetwork.storeKey("c"), fact.encoded)])
                 try await eventually("c counts") { pair.host.guards.others.first?.address == fact.address ? true : nil }
                 #expect(pair.host.guards.otherSubnets == [Self.second] && pair.host.plan == nil)
             }

@@ -42,8 +42,8 @@ struct PeerWatcherTests {
             try FakeClusterNode.member("a", api: "127.0.0.1:1", isSelf: true),
             try FakeClusterNode.member("b", api: "127.0.0.1:\(LoopbackPort.free())"),
         ])
-        let clients = NodeClients(tls: nil, logger: FakeClusterNode.silent)
-        let run = Task { await PeerWatcher(gossip: gossip, clients: clients).run() }
+        let clients = NodeClients(tls: nil, isRemoved: { _ in false }, logger: FakeClusterNode.silent)
+        let run = Task { await PeerWatcher(gossip: gossip, clients: clients).run(logger: FakeClusterNode.silent) }
         try await Task.sleep(for: .milliseconds(2500))
         #expect(gossip.done.isEmpty)
         run.cancel()
@@ -68,8 +68,8 @@ struct PeerWatcherTests {
         }
         let server = RPCServer(services: [RPCService(name: "grpc.health.v1.Health", methods: [watch])])
         _ = try await server.bind(.tcp(host: "127.0.0.1", port: port))
-        let clients = NodeClients(tls: nil, logger: FakeClusterNode.silent)
-        let run = Task { await PeerWatcher(gossip: gossip, clients: clients).run() }
+        let clients = NodeClients(tls: nil, isRemoved: { _ in false }, logger: FakeClusterNode.silent)
+        let run = Task { await PeerWatcher(gossip: gossip, clients: clients).run(logger: FakeClusterNode.silent) }
         try await eventually("it is watched") { state.withLock { $0.isWatched } ? true : nil }
         // The response is on its way.
         try await Task.sleep(for: .seconds(1))

@@ -298,7 +298,7 @@ struct ReconcilerTests {
                 try await Task.sleep(for: Reconciler.statusDelay * 3)
                 // As if it had been an hour ago.
                 for id in await daemon.reconciler.statuses.keys {
-                    let key = NodeStatusKeys.slotKey(daemon.store.node, id)
+                    let key = Tables.replicas.storeKey(NestedKey(daemon.store.node, id))
                     var fact = try #require(daemon.store.fact(of: id, on: daemon.store.node))
                     fact.startedAt -= 3600
                     try await daemon.store.write([StoreChange(key, fact.encoded)])
@@ -426,7 +426,7 @@ struct ReconcilerTests {
                 try await daemon.apps.create(.sample("demo", [.sample("web")])) { _ in }
                 let (id, own) = (try #require(ContainerID("demo.web.0")), daemon.store.node)
                 _ = try await eventually("it is reported") { daemon.store.fact(of: id, on: own) }
-                try await daemon.store.write([StoreChange(NodeStatusKeys.slotKey(own, id), nil)])
+                try await daemon.store.write([StoreChange(Tables.replicas.storeKey(NestedKey(own, id)), nil)])
                 daemon.signals.yield(.resynchronize)
                 _ = try await eventually("it is reported again") { daemon.store.fact(of: id, on: own) }
             }
@@ -441,7 +441,7 @@ struct ReconcilerTests {
                 defer { reports.cancel() }
                 let (store, own) = (daemon.store, daemon.store.node)
                 _ = try await eventually("it is reported") { store.capacity(of: own) }
-                try await store.write([StoreChange(NodeStatusKeys.infoKey(own), nil)])
+                try await store.write([StoreChange(Tables.nodeInfo.storeKey(own), nil)])
                 _ = try await eventually("it is reported again") { store.capacity(of: own) }
             }
         }

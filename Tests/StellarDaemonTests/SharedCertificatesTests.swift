@@ -121,7 +121,7 @@ import Testing
             #expect(b.storage.read(Self.host) == files && b.storage.read(Self.root) == root)
             #expect(await b.certificates.synchronize() == false)
             // Nobody reads it in the store.
-            let entry = try #require(store.value(StoreBucket.proxy, Self.host.path)?.value)
+            let entry = try #require(store.get(Self.host.path, from: Tables.proxyFiles))
             #expect(!String(decoding: entry, as: UTF8.self).contains("secret"))
 
             // Renewed by the other node, under the cluster's next key.
@@ -136,7 +136,7 @@ import Testing
             keys.withLock { $0 = [] }
             try a.storage.write(files, to: Self.place("certificates/ca/own.org"))
             _ = await a.certificates.synchronize()
-            #expect(store.value(StoreBucket.proxy, "certificates/ca/own.org") == nil)
+            #expect(store.get("certificates/ca/own.org", from: Tables.proxyFiles) == nil)
             await database.close()
         }
     }

@@ -75,7 +75,7 @@ private func fuzzAuthorizer(_ text: String) {
         fingerprint: ""
     )
     let caller = Caller.tls(.init(client: "", server: ""), certificate: certificate)
-    var members = MembersOnly(cluster: "c", logger: Logger(label: "fuzz"))
+    var members = MembersOnly(cluster: "c", isRevoked: { _, _ in false }, logger: Logger(label: "fuzz"))
     guard (try? members.authorize(caller, calling: method)) != nil, MethodAccess.needed(for: method) != .everyone else {
         return
     }

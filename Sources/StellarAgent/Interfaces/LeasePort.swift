@@ -24,8 +24,3 @@ package protocol LeasePort: Sendable {
     /// - Returns: By node that responded, what it refuses: each slot with the node that has it, empty where it does not know.
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]]
 }
-
-/// For a node that is alone.
-struct NoOtherNodes: LeasePort {
-    func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] { [:] }
-}

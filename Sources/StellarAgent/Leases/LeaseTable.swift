@@ -16,7 +16,7 @@ package final class LeaseTable: Sendable {
     package init(
         _ grants: LeaseGrants? = nil,
         clock: HostClock = .system,
-        save: @escaping @Sendable (LeaseGrants) -> Void = { _ in }
+        save: @escaping @Sendable (LeaseGrants) -> Void
     ) {
         self.grants = Mutex(grants ?? LeaseGrants(since: MonotonicTime(nanoseconds: 0)))
         self.clock = clock

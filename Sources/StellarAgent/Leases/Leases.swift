@@ -1,3 +1,4 @@
+package import Logging
 package import StellarCore
 import StellarState
 package import StellarSystem
@@ -38,7 +39,10 @@ package actor Leases {
     private let others: any LeasePort
     private let nodes: @Sendable () -> Set<String>
     private let clock: HostClock
-    private var leases: [ContainerID: Lease] = [:]
+    private let renewals: Controller
+    private var leases: [ContainerID: Lease] = [:] {
+        didSet { if oldValue.isEmpty { scheduleRenewal() } }
+    }
     /// Slots that wait for a lease, and so have no process.
     package private(set) var waiting: Set<ContainerID> = []
 
@@ -50,9 +54,15 @@ package actor Leases {
         book: LeaseTable,
         others: any LeasePort,
         nodes: @escaping @Sendable () -> Set<String>,
-        clock: HostClock = .system
+        clock: HostClock = .system,
+        logger: Logger
     ) {
-        (self.own, self.book, self.others, self.nodes, self.clock) = (own, book, others, nodes, clock)
+        self.own = own
+        self.book = book
+        self.others = others
+        self.nodes = nodes
+        self.clock = clock
+        renewals = Controller(failure: "cannot renew leases", clock: clock, logger: logger)
     }
 
     /// Returns when this node may run a slot.
@@ -124,9 +134,15 @@ package actor Leases {
     ///
     /// - Parameter lost: ends the process of a slot.
     package func run(lost: @escaping @Sendable (Loss) async -> Void) async {
-        while (try? await clock.sleep(for: Self.period)) != nil {
+        await renewals.run(waitsFirst: true) {
             for loss in await renew() { await lost(loss) }
+            await scheduleRenewal()
         }
+    }
+
+    /// A node without leases needs no timer.
+    private func scheduleRenewal() {
+        if !leases.isEmpty { renewals.wake(after: Self.period) }
     }
 
     private func renew() async -> [Loss] {

@@ -20,10 +20,10 @@ extension Reconciler {
     }
 
     /// The last check before a process starts. The steps before it may have taken long, and the app may have changed meanwhile.
-    static func permit(_ slot: Slot, _ book: AppCache, _ leases: Leases) async throws {
+    nonisolated func permit(_ slot: Slot) async throws {
         if slot.service.runsOnce {
             try await leases.check(slot.id)
-        } else if let service = book.serviceThatRunsOnce(slot.id) {
+        } else if let service = book.current.serviceThatRunsOnce(slot.id) {
             try await leases.acquire(slot.id, term: service.leaseTerm)
         }
     }

@@ -17,10 +17,7 @@ package struct SlotRunner: Sendable {
     package var processes: any ProcessPort
     var probes: any ProbePort
     var puller: ImagePuller
-    /// Makes what protects a slot, and its socket of the API.
-    var protect: @Sendable (Slot) async throws -> Void = { _ in }
-    /// Throws where a slot's process may no longer start here.
-    var permit: @Sendable (Slot) async throws -> Void = { _ in }
+    var sandbox: any SandboxPort
     package var clock = HostClock.system
 
     package init(
@@ -30,8 +27,7 @@ package struct SlotRunner: Sendable {
         processes: any ProcessPort,
         probes: any ProbePort,
         puller: ImagePuller,
-        protect: @escaping @Sendable (Slot) async throws -> Void = { _ in },
-        permit: @escaping @Sendable (Slot) async throws -> Void = { _ in },
+        sandbox: any SandboxPort,
         clock: HostClock = HostClock.system
     ) {
         self.runtime = runtime
@@ -40,8 +36,7 @@ package struct SlotRunner: Sendable {
         self.processes = processes
         self.probes = probes
         self.puller = puller
-        self.protect = protect
-        self.permit = permit
+        self.sandbox = sandbox
         self.clock = clock
     }
 
@@ -63,14 +58,21 @@ package struct SlotRunner: Sendable {
     }
 
     package typealias Report = @Sendable (SlotState, PullStep?) -> Void
+    /// Called just before the process starts. Throws if the replica may no longer start on this node.
+    package typealias Permit = @Sendable (Slot) async throws -> Void
 
     /// From nothing but its image to a process that runs.
     ///
     /// - Parameter address: the one that is reserved for it; nil without the network.
-    func bringUp(_ slot: Slot, _ address: IPv4Address?, report: @escaping Report) async throws -> Running {
+    func bringUp(
+        _ slot: Slot,
+        _ address: IPv4Address?,
+        report: @escaping Report,
+        permit: Permit
+    ) async throws -> Running {
         report(.creating, nil)
         let (address, pid) = try await makeTask(slot, address)
-        return try await start(slot, pid: pid, address: address, report: report)
+        return try await start(slot, pid: pid, address: address, report: report, permit: permit)
     }
 
     /// A container with its network, and a process that waits before its program.
@@ -79,7 +81,7 @@ package struct SlotRunner: Sendable {
     /// namespace to be there, but nothing in it before it is started.
     func makeTask(_ slot: Slot, _ address: IPv4Address?) async throws -> (address: IPv4Address?, pid: UInt32) {
         let id = slot.id
-        try await protect(slot)
+        try await sandbox.prepareSandbox(for: slot)
         async let namespace: Void = network.makeNamespace(id)
         async let container: SlotFiles = makeContainer(slot, address)
         let (_, paths) = try await (namespace, container)
@@ -89,15 +91,20 @@ package struct SlotRunner: Sendable {
     }
 
     /// A container that is there gets a new task; its namespace is made again where a reboot took it.
-    package func restart(_ slot: Slot, _ address: IPv4Address?, report: @escaping Report) async throws -> Running {
+    package func restart(
+        _ slot: Slot,
+        _ address: IPv4Address?,
+        report: @escaping Report,
+        permit: Permit
+    ) async throws -> Running {
         report(.creating, nil)
         let paths = try await files.prepare(slot, address: address)
-        try await protect(slot)
+        try await sandbox.prepareSandbox(for: slot)
         try await network.makeNamespace(slot.id)
         async let attached = network.attach(slot.id, loopbackOnly: !slot.service.network)
         async let task = runtime.createTask(slot.id, log: paths.log, slot.service.logging)
         let (connected, pid) = try await (attached, task)
-        return try await start(slot, pid: pid, address: connected, report: report)
+        return try await start(slot, pid: pid, address: connected, report: report, permit: permit)
     }
 
     package func hasImage(_ service: Service) async throws -> Bool {
@@ -160,7 +167,8 @@ package struct SlotRunner: Sendable {
         _ slot: Slot,
         pid: UInt32,
         address: IPv4Address?,
-        report: @escaping Report
+        report: @escaping Report,
+        permit: Permit
     ) async throws -> Running {
         report(.starting, nil)
         try await permit(slot)

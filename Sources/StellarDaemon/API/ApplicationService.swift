@@ -12,7 +12,7 @@ struct ApplicationService: Sendable {
     var view: AppsView
     var proxy: ProxyService
     /// What does not work on this node at the moment.
-    var problems: @Sendable () async -> [String] = { [] }
+    var problems: @Sendable () async -> [String]
     var permissions = Permissions()
     var bus = MessageBus()
 

@@ -98,10 +98,9 @@ struct DatastoreService: Sendable {
                 return response
             },
             .unary(StellarMethods.Datastore.restore) { (request: DatastoreRestoreRequest, _) in
-                let copy = try StoreBackup.decode(Array(request.data)).filter { Self.isRestored($0.key) }
+                let copy = try StoreBackup.decode(Array(request.data))
                 try checkRestored(copy)
-                let changes = StoreBackup.changes(to: copy, from: store.everything).filter { Self.isRestored($0.key) }
-                try await store.write(changes)
+                try await store.write(Tables.changes(restoring: copy, over: store.everything))
             }.accepting(requestsUpTo: Self.maximumResponseBytes + (64 << 10)),
             .serverStreaming(StellarMethods.Datastore.sync.name) {
                 (_: DatastoreSyncRequest, writer: RPCResponseWriter<DatastoreSyncOperation>, _) in
@@ -115,23 +114,16 @@ struct DatastoreService: Sendable {
         ]
     }
 
-    /// Who may use the cluster stays as it is: a login that was revoked after the backup must not come back. And each node claims
-    /// its subnet itself; a backup of another cluster has claims of nodes that do not exist here.
-    private static func isRestored(_ key: StoreKey) -> Bool {
-        key.bucket != StoreBucket.access
-            && (key.bucket != StoreBucket.network || !key.key.hasPrefix(NetworkKeys.subnets))
-    }
-
     /// What nobody could add by its own command does not come in with a backup.
     private func checkRestored(_ copy: [StoreChange]) throws {
-        for record in copy where record.key.bucket == StoreBucket.nameserver {
+        for record in copy where record.key.bucket == Self.dnsBucket {
             try NameserverService.check(record.key.key, allowsForeign: allowsForeignRecords)
         }
-        let routes = copy.filter { $0.key.bucket == StoreBucket.network }.map {
-            StoreEntry($0.key, $0.value, stamp: .zero, origin: "")
+        let routes = copy.compactMap {
+            Tables.routes.row(StoreEntry($0.key, $0.value, stamp: .zero, origin: ""))?.value
         }
         let hosts = store.machines.compactMap { store.network(of: $0)?.address }
-        for route in NetworkKeys.added(routes) {
+        for route in routes {
             guard let reason = NodeNetwork.refusal(of: route, hosts: hosts) else { continue }
             throw RPCError(.invalidArgument, "the backup has a route to \(route.destination): \(reason)")
         }
@@ -156,18 +148,15 @@ struct DatastoreService: Sendable {
 
     /// The names of the buckets that were made, as its keys: a bucket is there before it has a key, and after.
     private static let directory = "stellar.v1.buckets"
-    /// Written by the daemon's services alone.
-    private static let ours: [String: String] = [
-        StoreBucket.apps: "apps", StoreBucket.rollouts: "the changes of apps",
-        StoreBucket.history: "the versions of apps", StoreBucket.placements: "the nodes of replicas",
-        StoreBucket.network: "subnets and routes", StoreBucket.access: "who may use the cluster",
-        StoreBucket.proxy: "the certificates of the proxies", StoreBucket.nodes: "the facts that nodes report",
-        StoreBucket.store: "what the store needs itself",
-        directory: "the names of buckets",
-    ]
+    private static let dnsBucket = Tables.dnsRecords.layout.bucket
+
+    private static func reservedContents(of bucket: String) -> String? {
+        bucket == directory ? "the names of buckets" : Tables.reservedContents(of: bucket)
+    }
 
     private func isKnown(_ bucket: String) -> Bool {
-        Self.ours[bucket] != nil || bucket == StoreBucket.nameserver || store.value(Self.directory, bucket) != nil
+        Self.reservedContents(of: bucket) != nil || bucket == Self.dnsBucket
+            || store.value(Self.directory, bucket) != nil
             || !store.entries(bucket).isEmpty
     }
 
@@ -176,13 +165,13 @@ struct DatastoreService: Sendable {
     }
 
     private func checkWritable(_ bucket: String, _ key: String, _ value: [UInt8]?) throws {
-        if let content = Self.ours[bucket] {
+        if let content = Self.reservedContents(of: bucket) {
             throw RPCError(.failedPrecondition, "\(bucket) holds \(content), which their own service writes")
         }
-        if bucket == StoreBucket.nameserver, let value, StoredRecords.decode(value) == nil {
+        if bucket == Self.dnsBucket, let value, StoredRecords.decode(value) == nil {
             throw RPCError(.invalidArgument, "value: no records of \(key) in JSON; use the nameserver's service")
         }
-        if bucket == StoreBucket.nameserver, value != nil {
+        if bucket == Self.dnsBucket, value != nil {
             try NameserverService.check(key, allowsForeign: allowsForeignRecords)
         }
     }

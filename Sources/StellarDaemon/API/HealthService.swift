@@ -9,13 +9,13 @@ struct HealthService: Sendable {
     /// When the daemon started, in seconds since 1970.
     var startedAt: Int64
     /// What does not work on this node at the moment, each in one line.
-    var problems: @Sendable () async -> [String] = { [] }
+    var problems: @Sendable () async -> [String]
     /// What works, and is likely not meant, each in one line.
     var warnings: [String] = []
     /// nil in an open cluster.
     var admissions: Admissions?
     /// The other live nodes that this one sees.
-    var peers: @Sendable () async -> [NodeView] = { [] }
+    var peers: @Sendable () async -> [NodeView]
 
     var service: RPCService {
         RPCService(

@@ -15,11 +15,11 @@ struct PeerNodeService: Sendable {
     var health: HealthService
     var runtime: ContainerRuntime
     /// Sends a replica of another node no more requests.
-    var drain: @Sendable (PeerNodeDrainRequest) async -> Void = { _ in }
+    var drain: @Sendable (PeerNodeDrainRequest) async -> Void
     /// The program of this host that has a port.
-    var holder: @Sendable (PublishedPort) -> String? = { _ in nil }
+    var holder: @Sendable (PublishedPort) -> String?
     /// Answers a node that asks for slots, with what is refused.
-    var lease: @Sendable ([LeaseClaim], String, MonotonicTime) async -> [ContainerID: String] = { _, _, _ in [:] }
+    var lease: @Sendable ([LeaseClaim], String, MonotonicTime) async -> [ContainerID: String]
 
     var meter: ReplicaMeter?
     var volumes: VolumeOperations?

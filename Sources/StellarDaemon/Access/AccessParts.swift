@@ -1,4 +1,3 @@
-import StellarState
 import StellarSystem
 
 /// What a node of a secured cluster has to do with access.
@@ -7,7 +6,6 @@ struct AccessParts: Sendable {
     var records: AccessRecords
     var admissions: Admissions
     var gossipKeys: GossipKeys
-    var work: RecurringWork
     /// Rings when the certificates of the old authority count no more.
     let rotated = Alarm()
 

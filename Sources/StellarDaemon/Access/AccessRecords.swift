@@ -10,23 +10,20 @@ struct AccessRecords: Sendable {
     /// Clocks of nodes differ; a window is open this much earlier than it begins.
     private static let clockTolerance: Int64 = 300
 
-    private static let gossipKeyKey = "gossip-key"
-    private static let (tokens, credentials, revoked, removed) = ("token/", "credential/", "revoked/", "removed/")
-
     var store: any StorePort
 
     /// A period in which hosts join without approval.
     enum Window: String, CaseIterable {
         /// Opened by `sctl cluster admission open`, for all directly connected networks.
-        case manual = "window"
+        case manual
         /// Opened when the cluster is created, for private addresses only.
-        case initial = "initial-window"
+        case initial
     }
 
     /// When the last of the windows closes, in seconds since 1970; nil if all are closed.
     func windowEnd(of windows: [Window] = Window.allCases, now: Int64) -> Int64? {
         windows.compactMap { kind -> Int64? in
-            guard let window: AccessWindow = value(kind.rawValue) else { return nil }
+            guard let window = store.get(kind.rawValue, from: Tables.admissionWindow) else { return nil }
             // A clock that jumps back must not reopen an old window.
             let isOpen = now >= window.start.seconds - Self.clockTolerance && now < window.end.seconds
             return isOpen ? window.end.seconds : nil
@@ -36,59 +33,59 @@ struct AccessRecords: Sendable {
     /// Opens a window for `length` seconds, in place of any other.
     func openWindow(_ kind: Window, length: Int64, now: Int64) async throws {
         let window = AccessWindow.with { ($0.start.seconds, $0.end.seconds) = (now, now + length) }
-        let bytes: [UInt8] = try window.serializedBytes()
         try await store.write(
-            Window.allCases.map { StoreChange(StoreBucket.access, $0.rawValue, $0 == kind ? bytes : nil) }
+            Window.allCases.map { Tables.admissionWindow.put($0 == kind ? window : nil, at: $0.rawValue) }
         )
     }
 
     func closeWindow() async throws {
-        try await store.write(Window.allCases.map { StoreChange(StoreBucket.access, $0.rawValue, nil) })
+        try await store.write(Window.allCases.map { Tables.admissionWindow.delete($0.rawValue) })
     }
 
     /// When the gossip key was changed last, in seconds since 1970; nil where nobody knows.
-    var gossipKeyTime: Int64? { (value(Self.gossipKeyKey) as Google_Protobuf_Timestamp?)?.seconds }
+    var gossipKeyTime: Int64? { store.get(.only, from: Tables.gossipKeyTime) }
 
     func setGossipKeyTime(_ now: Int64) async throws {
-        try await write(Self.gossipKeyKey, Google_Protobuf_Timestamp.with { $0.seconds = now })
+        try await store.write([Tables.gossipKeyTime.put(now, at: .only)])
     }
 
-    func token(_ id: String) -> AccessToken? { value(Self.tokens + id) }
-    func allTokens() -> [AccessToken] { values(Self.tokens) }
+    func token(_ id: String) -> AccessToken? { store.get(id, from: Tables.joinTokens) }
+    func allTokens() -> [AccessToken] { store.rows(in: Tables.joinTokens).map(\.value) }
 
     /// - Parameter token: nil deletes it.
-    func setToken(_ id: String, _ token: AccessToken?) async throws { try await write(Self.tokens + id, token) }
+    func setToken(_ id: String, _ token: AccessToken?) async throws {
+        try await store.write([Tables.joinTokens.put(token, at: id)])
+    }
 
     /// Nodes, people and programs, by name.
-    func allCredentials() -> [AccessCredential] { values(Self.credentials) }
+    func allCredentials() -> [AccessCredential] { store.rows(in: Tables.credentials).map(\.value) }
 
     /// The keys that a node may have: one, unless two sides of a split admitted its name.
     func publicKeys(of node: String, in cluster: String) -> [[UInt8]] {
-        let found: [AccessCredential] = values("\(Self.credentials)\(AccessRole.node.rawValue)/\(node)/")
+        let found = store.rows(in: Tables.credentials, prefix: "\(AccessRole.node.rawValue)/\(node)/").map(\.value)
         return found.filter { $0.name == node && $0.cluster == cluster }.map { Array($0.publicKey) }
     }
 
     func add(_ credential: AccessCredential) async throws {
-        try await write(Self.key(of: credential), credential)
+        try await store.write([Tables.credentials.put(credential, at: Self.key(of: credential))])
     }
 
     /// For a certificate that counts no longer by itself.
     func remove(_ credential: AccessCredential) async throws {
-        try await store.write([StoreChange(StoreBucket.access, Self.key(of: credential), nil)])
+        try await store.write([Tables.credentials.delete(Self.key(of: credential))])
     }
 
     /// All nodes refuse the certificate from now on.
     func revoke(_ credential: AccessCredential) async throws {
-        let name = Array(credential.name.utf8)
         try await store.write([
-            StoreChange(StoreBucket.access, Self.revoked + credential.fingerprint, name),
-            StoreChange(StoreBucket.access, Self.key(of: credential), nil),
+            Tables.revokedCertificates.put(credential.name, at: credential.fingerprint),
+            Tables.credentials.delete(Self.key(of: credential)),
         ])
     }
 
     /// - Parameter fingerprint: SHA-256 of a certificate or of a node's key, in hexadecimal.
     func isRevoked(_ fingerprint: String) -> Bool {
-        store.value(StoreBucket.access, Self.revoked + fingerprint) != nil
+        store.contains(fingerprint, in: Tables.revokedCertificates)
     }
 
     /// Whether a certificate was revoked, or its node removed.
@@ -97,7 +94,7 @@ struct AccessRecords: Sendable {
         if owner.role == .node { return isRemoved(owner.name) || isRevoked(certificate.keyFingerprint) }
         // An ECDSA signature has a second valid encoding, which gives a revoked certificate another fingerprint.
         return !isListed(owner, certificate)
-            && store.entries(StoreBucket.access, prefix: Self.revoked).contains { $0.value == Array(owner.name.utf8) }
+            && store.rows(in: Tables.revokedCertificates).contains { $0.value == owner.name }
     }
 
     /// Whether a certificate with a valid signature is refused. A removed node still has the CA key, so a signature is not enough.
@@ -108,7 +105,7 @@ struct AccessRecords: Sendable {
         if isRevoked(owner, certificate) { return true }
         if isListed(owner, certificate) { return false }
         return owner.role != .node
-            || [Self.removed, Self.revoked].contains { !store.entries(StoreBucket.access, prefix: $0).isEmpty }
+            || !store.entries(in: Tables.removedNodes).isEmpty || !store.entries(in: Tables.revokedCertificates).isEmpty
     }
 
     /// Whether `sctl cluster access list` shows a certificate. A node is listed by its key, because it renews its certificate.
@@ -117,11 +114,11 @@ struct AccessRecords: Sendable {
         let key = Self.key(
             of: .with { ($0.role, $0.name, $0.fingerprint) = (owner.role.rawValue, owner.name, fingerprint) }
         )
-        return (value(key) as AccessCredential?)?.fingerprint == fingerprint
+        return store.get(key, from: Tables.credentials)?.fingerprint == fingerprint
     }
 
     /// Whether people removed a node: no node serves it or calls it, until it is admitted again.
-    func isRemoved(_ node: String) -> Bool { store.value(StoreBucket.access, Self.removed + node) != nil }
+    func isRemoved(_ node: String) -> Bool { store.contains(node, in: Tables.removedNodes) }
 
     /// Whether a node of this name is or was part of the cluster.
     func knows(node: String, in cluster: String) -> Bool {
@@ -129,30 +126,20 @@ struct AccessRecords: Sendable {
     }
 
     func setRemoved(_ node: String, _ isRemoved: Bool) async throws {
-        guard self.isRemoved(node) != isRemoved else { return }
-        try await store.write([StoreChange(StoreBucket.access, Self.removed + node, isRemoved ? [1] : nil)])
+        try await store.update(node, in: Tables.removedNodes, to: isRemoved ? true : nil)
     }
 
-    /// What changes from now on.
-    func changes() -> StoreFeed { store.changes(in: StoreBucket.access) }
+    /// The changes that can revoke a client's access.
+    func revocations() -> [TableFeed] {
+        [
+            store.changes(in: Tables.revokedCertificates), store.changes(in: Tables.removedNodes),
+            store.changes(in: Tables.credentials),
+        ]
+    }
 
     private static func key(of credential: AccessCredential) -> String {
         // A renewed one does not take the place of the one before, which still counts.
-        "\(credentials)\(credential.role)/\(credential.name)/\(credential.fingerprint.prefix(8))"
+        "\(credential.role)/\(credential.name)/\(credential.fingerprint.prefix(8))"
     }
 
-    private func value<Value: Message>(_ key: String) -> Value? {
-        store.value(StoreBucket.access, key)?.value.flatMap { try? Value(serializedBytes: $0) }
-    }
-
-    private func values<Value: Message>(_ prefix: String) -> [Value] {
-        store.entries(StoreBucket.access, prefix: prefix).compactMap { entry in
-            entry.value.flatMap { try? Value(serializedBytes: $0) }
-        }
-    }
-
-    private func write(_ key: String, _ value: (some Message)?) async throws {
-        let bytes: [UInt8]? = try value.map { try $0.serializedBytes() }
-        try await store.write([StoreChange(StoreBucket.access, key, bytes)])
-    }
 }

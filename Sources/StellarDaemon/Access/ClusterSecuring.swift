@@ -21,7 +21,7 @@ struct ClusterSecuring: Sendable {
 
     private static let tokenLifetime = Duration.seconds(600)
     /// Far below the time after which the others replace the replicas of a lost node.
-    private static let period = Duration.seconds(3)
+    static let period = Duration.seconds(3)
     /// In a round: the files of a command that failed may stay for long.
     private static let maximumCalls = 3
 
@@ -49,6 +49,7 @@ struct ClusterSecuring: Sendable {
         let parts = try await prepareFirst()
         let members = MembersOnly(
             cluster: parts.identity.own.cluster,
+            isRevoked: { _, _ in false },
             logger: logger
         )
         let admission = service(parts).authorized(by: members)
@@ -90,7 +91,6 @@ struct ClusterSecuring: Sendable {
         let keys = known.isEmpty ? [GossipKey(using: &random)] : known
         try keyringFile.save(try Keyring(keys))
         let records = AccessRecords(store: cluster.store)
-        let work = RecurringWork(logger: logger)
         return AccessParts(
             identity: identity,
             records: records,
@@ -104,8 +104,7 @@ struct ClusterSecuring: Sendable {
                 isNear: { _ in false },
                 logger: logger
             ),
-            gossipKeys: GossipKeys(cluster: cluster, records: records, port: 0, work: work, logger: logger),
-            work: work
+            gossipKeys: GossipKeys(cluster: cluster, records: records, port: 0, logger: logger)
         )
     }
 
@@ -151,18 +150,15 @@ struct ClusterSecuring: Sendable {
     }
 
     /// Does the second step if others have done it without this node.
-    func followOthers() async {
-        while (try? await Task.sleep(for: Self.period)) != nil {
-            guard let prepared = try? NodeIdentity(in: identityPath)?.authority else { continue }
+    func followOthers(with controller: Controller) async {
+        await controller.run(waitsFirst: true) {
+            guard let prepared = try? NodeIdentity(in: identityPath)?.authority else { return }
             let others = await cluster.nodes().filter { $0.id != cluster.own.id }.shuffled().prefix(Self.maximumCalls)
             guard await entry(others.map(\.address), token: nil).authority()?.fingerprint == prepared.fingerprint else {
-                continue
+                return
             }
-            do {
-                return try switchOver()
-            } catch {
-                logger.warning("cannot follow the secured nodes", metadata: ["error": "\(error)"])
-            }
+            try switchOver()
+            controller.stop()
         }
     }
 

@@ -15,31 +15,24 @@ struct GossipKeys: Sendable {
     /// AES-GCM with random nonces is safe for 2^32 messages of one key (NIST SP 800-38D, section 8.3). A node of a large and busy
     /// cluster sends some thousand messages a second: 2^30 in a week.
     static let lifetime: Int64 = 7 * 86_400
-    private static let period = Duration.seconds(5)
     /// Nodes that a lost one calls in a round.
     private static let maximumCalls = 3
     private static let limit = Duration.seconds(3)
-    private static let failure = "cannot change the gossip key"
-    private static let wrongDate = "cannot reach the other nodes; check this node's date"
 
     var cluster: ClusterOperations
     var records: AccessRecords
     /// Of the APIs of all nodes.
     var port: Int
-    var work: RecurringWork
     var logger: Logger
 
-    func run() async {
-        while (try? await Task.sleep(for: Self.period)) != nil {
-            await fetch()
-            guard await isDue(now: WallClock.now()) else {
-                work.clear(Self.failure)
-                continue
-            }
-            if await work.run(Self.failure, { try await change() }) {
-                logger.info("changed the gossip key of all nodes")
-            }
-        }
+    /// Fetches the keys that this node missed, and rotates the key if that is due.
+    ///
+    /// - Parameter dateCheck: Records whether peers reject this node because its date is wrong.
+    func reconcile(dateCheck: Controller) async throws {
+        await fetch(dateCheck: dateCheck)
+        guard await isDue(now: WallClock.now()) else { return }
+        try await change()
+        logger.info("changed the gossip key of all nodes")
     }
 
     /// Gives the nodes that respond a new key, and takes the old ones from them.
@@ -83,12 +76,12 @@ struct GossipKeys: Sendable {
 
     /// Asks nodes that gossip does not reach, and takes their keys in place of its own if they are newer. Several nodes can have
     /// missed a change together.
-    private func fetch() async {
+    private func fetch(dateCheck: Controller) async {
         let isAlone = await isAlone()
         let peers = await cluster.gossip.peers().filter { isAlone || !$0.isReached && $0.node != nil }
-        if !isAlone { work.clear(Self.wrongDate) }
+        if !isAlone { await dateCheck.attempt {} }
         for peer in peers.shuffled().prefix(isAlone ? Self.maximumCalls : 1) {
-            guard let response = await ask(peer) else { continue }
+            guard let response = await ask(peer, dateCheck: dateCheck) else { continue }
             let (keys, old) = (response.keys.compactMap { GossipKey(Array($0)) }, await cluster.keyring.keys)
             let changed = records.gossipKeyTime ?? 0
             // A change that people make by hand has no time.
@@ -108,12 +101,12 @@ struct GossipKeys: Sendable {
     }
 
     /// Most failures mean that the peer is down. Without gossip this node knows no other clock, so a wrong date needs a person.
-    private func ask(_ peer: JoinAddress) async -> PeerNodeGossipKeysResponse? {
+    private func ask(_ peer: JoinAddress, dateCheck: Controller) async -> PeerNodeGossipKeysResponse? {
         do {
             return try await keys(of: peer)
         } catch {
             if [.expired, .refusedAsExpired].contains(RPCError(of: error).tls?.code), await isAlone() {
-                await work.run(Self.wrongDate) { throw error }
+                await dateCheck.attempt { throw error }
             }
             return nil
         }

@@ -12,11 +12,11 @@ import StellarSystem
 struct MembersOnly: RPCAuthorizer {
     /// The cluster's id.
     var cluster: String
-    var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool = { _, _ in false }
+    var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool
     /// nil checks the certificate of each call.
     var acceptedNodes: AcceptedNodes?
     /// Whether a container has the address that may do what root may. A gateway's address is a host's, and any user's there.
-    var isTrustedContainer: @Sendable (IPv4Address) -> Bool = { _ in false }
+    var isTrustedContainer: (@Sendable (IPv4Address) -> Bool)?
     /// Its users have the role `admin`; nil for none.
     var admins: HostGroup?
     var events: EventLog?
@@ -48,7 +48,9 @@ struct MembersOnly: RPCAuthorizer {
         if case .unix = caller { return caller.identity?.role ?? (caller.user == 0 ? .node : .admin) }
         if let role = certifiedRole(of: caller) { return role }
         guard let ends = caller.ends else { return nil }
-        if let host = HostPort(ends.client).flatMap({ IPv4Address($0.host) }), isTrustedContainer(host) { return .node }
+        if let host = HostPort(ends.client).flatMap({ IPv4Address($0.host) }), isTrustedContainer?(host) == true {
+            return .node
+        }
         // Where the kernel cannot say whose the connection is, root still has the unix socket.
         guard let user = ends.user else { return nil }
         if user == 0 { return .node }

@@ -94,11 +94,10 @@ struct ClusterOperations: Sendable {
     ///
     /// - Returns: whether there was such a node.
     private func release(_ name: String, isMember: Bool) async throws -> Bool {
-        var keys = Set(store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.prefix(name)).map(\.key))
-        if let claim = store.value(StoreBucket.network, NetworkKeys.subnet(name)) { keys.insert(claim.key) }
-        if isMember { keys.insert(NodeStatusKeys.infoKey(name)) }
-        guard !keys.isEmpty else { return false }
-        try await store.write(keys.sorted().map { StoreChange($0, nil) })
+        var deletes = Set(store.deletesOfRecords(ownedBy: name))
+        if isMember { deletes.insert(Tables.nodeInfo.delete(name)) }
+        guard !deletes.isEmpty else { return false }
+        try await store.write(deletes.sorted { $0.key < $1.key })
         return true
     }
 

@@ -1,3 +1,4 @@
+import Logging
 import StellarGossip
 import StellarState
 import StellarStore
@@ -9,7 +10,7 @@ import StellarSystem
 /// that was dead at the time of the command. A member that never reported anything, such as Serf's agent or an invented one, goes
 /// by itself when it has been dead for an hour.
 struct ForgottenNodes: Sendable {
-    static let period = Duration.seconds(5)
+    static let period = Duration.seconds(15)
     /// A person may look for it this long.
     static let limitWithoutFacts = Duration.seconds(3600)
 
@@ -18,11 +19,9 @@ struct ForgottenNodes: Sendable {
     /// Forgets a node here.
     var forget: @Sendable (String) async throws -> Void
 
-    func run() async {
-        while !Task.isCancelled {
-            await check()
-            try? await Task.sleep(for: Self.period)
-        }
+    func run(clock: HostClock, logger: Logger) async {
+        let controller = Controller(failure: "cannot forget nodes", interval: Self.period, clock: clock, logger: logger)
+        await controller.run(on: [store.changes(in: Tables.nodeInfo), gossip.changes()]) { await check() }
     }
 
     func check() async {
@@ -30,12 +29,11 @@ struct ForgottenNodes: Sendable {
         // Another node may have named it after this one had forgotten it.
         for name in store.absentMembers where !members.contains(where: { $0.name == name }) {
             // A node reports itself before it writes anything else.
-            let hasReported = store.entry(StoreBucket.nodes, NodeStatusKeys.infoKey(name).key) != nil
+            let hasReported = store.entry(name, in: Tables.nodeInfo) != nil
             if store.isForgotten(name) || !hasReported && store.hasSynced { store.forget(name) }
         }
         for member in members where member.state == .dead || member.state == .left {
-            let key = NodeStatusKeys.infoKey(member.name)
-            let entry = store.entry(key.bucket, key.key)
+            let entry = store.entry(member.name, in: Tables.nodeInfo)
             let isForgotten = entry?.isTombstone ?? (store.hasSynced && member.lastSeen >= Self.limitWithoutFacts)
             guard !member.isSelf, isForgotten else { continue }
             // A node that comes back in this moment is not forgotten.

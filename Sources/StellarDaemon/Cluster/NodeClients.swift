@@ -39,7 +39,7 @@ actor NodeClients {
     /// - Parameter tls: how to connect to other nodes; nil is plaintext. The name of the node is added to its URI.
     init(
         tls: RPCTLSConfiguration.Client?,
-        isRemoved: @escaping @Sendable (String) -> Bool = { _ in false },
+        isRemoved: @escaping @Sendable (String) -> Bool,
         isRevoked: TLSEngine.Revocation? = nil,
         logger: Logger
     ) {

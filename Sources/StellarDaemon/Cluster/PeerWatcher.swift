@@ -1,7 +1,9 @@
+import Logging
 import NIOCore
 import StellarAPI
 import StellarRPC
 import StellarState
+import StellarSystem
 
 /// Notices at once when the daemon of another node is gone: a connection to it breaks.
 ///
@@ -10,26 +12,35 @@ import StellarState
 struct PeerWatcher: Sendable {
     /// One of the two may go at the same time.
     static let count = 2
-    private static let period = Duration.seconds(1)
+    /// Gossip has no event for suspect nodes, so the choice of nodes is also reviewed this often.
+    private static let period = Duration.seconds(5)
+    private static let reconnectDelay = Duration.seconds(1)
 
     var gossip: any GossipPort
     /// Connections for these calls alone.
     var clients: NodeClients
+    var clock = HostClock.system
 
-    func run() async {
+    func run(logger: Logger) async {
         let watched = WatchedNodes()
-        await withDiscardingTaskGroup { group in
-            while !Task.isCancelled {
-                let next = Self.peerWatcher(await gossip.members())
-                for (name, address) in watched.watch(next) {
-                    group.addTask {
-                        await watch(name, at: address, while: { watched.isWanted(name, at: address) })
-                        watched.end(name)
-                    }
+        let calls = JobQueue()
+        let controller = Controller(
+            failure: "cannot watch other nodes",
+            interval: Self.period,
+            clock: clock,
+            logger: logger
+        )
+        async let running: Void = calls.run()
+        await controller.run(on: [gossip.changes()]) {
+            for (name, address) in watched.watch(Self.peerWatcher(await gossip.members())) {
+                calls.submit {
+                    await watch(name, at: address, while: { watched.isWanted(name, at: address) })
+                    watched.end(name)
+                    controller.wake(after: Self.reconnectDelay)
                 }
-                try? await Task.sleep(for: Self.period)
             }
         }
+        await running
     }
 
     /// The nodes to watch, each with the address of its API.
@@ -65,7 +76,7 @@ struct PeerWatcher: Sendable {
             }
             group.addTask {
                 // Each time the connection counts as used.
-                while isWanted(), (try? await Task.sleep(for: Self.period)) != nil {
+                while isWanted(), (try? await clock.sleep(for: Self.period)) != nil {
                     _ = try? await clients.client(address, of: name, limit: nil)
                 }
                 return false

@@ -1,8 +1,10 @@
+import Logging
 import StellarCore
 import StellarNet
 import StellarRPC
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// Keeps the ``ServiceDirectory`` up to date with the replicas of other nodes.
 ///
@@ -13,8 +15,10 @@ import StellarStore
 struct RemoteNames: Sendable {
     /// The same for a daemon that crashed, as long as its machine responds: what starts it again does so within seconds.
     static let crashGrace = Duration.seconds(10)
-    /// How often to ask gossip which nodes are dead. It costs less than one of the several packets that gossip sends each second.
-    static let period = Duration.seconds(1)
+    /// How often to probe the machines of nodes that are down.
+    static let probePeriod = Duration.seconds(1)
+    /// How often to refresh while all nodes are up, which restores replicas whose shutdown was never confirmed.
+    static let period = Duration.seconds(5)
 
     var own: String
     var store: any StorePort
@@ -26,8 +30,8 @@ struct RemoteNames: Sendable {
     /// Tries to connect to `host:port`.
     var probe: @Sendable (String) async -> HostPresence = HostPresence.probe
 
-    func run() async {
-        let news = store.changes(in: StoreBucket.nodes)
+    func run(clock: HostClock, logger: Logger) async {
+        let news = store.changes(in: Tables.replicas)
         readAll()
         await withDiscardingTaskGroup { group in
             group.addTask {
@@ -39,9 +43,15 @@ struct RemoteNames: Sendable {
                 }
             }
             group.addTask {
-                while !Task.isCancelled {
-                    await refresh()
-                    try? await Task.sleep(for: Self.period)
+                let controller = Controller(
+                    failure: "cannot probe other nodes",
+                    interval: Self.period,
+                    clock: clock,
+                    logger: logger
+                )
+                await controller.run(on: [gossip.changes()]) {
+                    if await refresh() { controller.wake(after: Self.probePeriod) }
+                    directory.restoreUnreported(now: clock.now)
                 }
             }
         }
@@ -51,19 +61,20 @@ struct RemoteNames: Sendable {
 
     func readAll() {
         var all: [String: [ContainerID: Replica]] = [:]
-        for entry in store.entries(StoreBucket.nodes, prefix: "") {
-            guard let (node, id) = NodeStatusKeys.slot(entry.key.key), node != own else { continue }
-            all[node, default: [:]][id] = entry.value.flatMap { ReplicaStatus($0) }?.replica
+        for row in store.rows(in: Tables.replicas) where row.key.parent != own {
+            all[row.key.parent, default: [:]][row.key.child] = row.value.replica
         }
         directory.set(others: all)
     }
 
     func read(_ entry: StoreEntry) {
-        guard let (node, id) = NodeStatusKeys.slot(entry.key.key), node != own else { return }
-        directory.set(id, on: node, entry.value.flatMap { ReplicaStatus($0) }?.replica)
+        guard let key = Tables.replicas.key(of: entry), key.parent != own else { return }
+        directory.set(key.child, on: key.parent, Tables.replicas.row(entry)?.value.replica)
     }
 
-    func refresh() async {
+    /// - Returns: Whether any node is down.
+    @discardableResult
+    func refresh() async -> Bool {
         let down = await downMembers()
         let claims = down.isEmpty ? [] : SubnetTable(store.subnetClaims).standing
         let silent = await Self.select(from: down) { member in
@@ -76,10 +87,10 @@ struct RemoteNames: Sendable {
         let candidates = directory.lastReplicas(on: unavailable).filter { !unreachable.contains($0.node) }
         let kept = await Self.select(from: candidates) { await canServe($0) }
         // Cancelled probes look like a node that does not respond.
-        guard !Task.isCancelled else { return }
+        guard !Task.isCancelled else { return false }
         directory.setUnavailable(unavailable, keeping: Set(kept))
-        directory.restoreUnreported(now: .now)
         await setUnreachable(claims.filter { unreachable.contains($0.node) }.map(\.subnet))
+        return !down.isEmpty
     }
 
     private func downMembers() async -> [ClusterMember] {

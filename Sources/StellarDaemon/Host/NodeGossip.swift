@@ -112,6 +112,8 @@ final class NodeGossip: GossipPort {
         isOut ? [own] : await node.members().map(ClusterMember.init)
     }
 
+    func changes() -> any AsyncSequence & Sendable { node.events() }
+
     func peers() async -> [JoinAddress] {
         guard !isOut else { return [] }
         let members = await node.members()

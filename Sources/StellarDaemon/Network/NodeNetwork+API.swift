@@ -88,8 +88,7 @@ extension NodeNetwork {
                     + "the daemons make the routes to nodes' subnets"
             )
         }
-        let value = Array("\(route.destination):\(route.target)".utf8)
-        try await store.write([StoreChange(StoreBucket.network, NetworkKeys.routes + "\(route.destination)", value)])
+        try await store.write([Tables.routes.put(route, at: route.destination)])
     }
 
     /// Networks that no host routes elsewhere: this host, its link, groups (RFC 6890, RFC 5771).
@@ -114,8 +113,6 @@ extension NodeNetwork {
 
     /// Removes an added route from all nodes; a missing one is fine.
     func deleteRoute(_ destination: IPv4Subnet) async throws {
-        let key = NetworkKeys.routes + "\(destination)"
-        guard store.value(StoreBucket.network, key) != nil else { return }
-        try await store.write([StoreChange(StoreBucket.network, key, nil)])
+        try await store.update(destination, in: Tables.routes, to: nil)
     }
 }

@@ -16,7 +16,7 @@ extension NodeNetwork {
 
     /// The routes that people added.
     var addedRoutes: [AddedRoute] {
-        NetworkKeys.added(store.entries(StoreBucket.network, prefix: NetworkKeys.routes))
+        store.rows(in: Tables.routes).map(\.value)
     }
 
     /// Reports this host's address in the store, and brings the host's routes to what all nodes report.
@@ -33,9 +33,7 @@ extension NodeNetwork {
         var key: WireGuardKey?
         if case .wireguard = settings.overlay { key = try await noting { try await host.overlayKey() } }
         let own = NetworkStatus(address: address, mode: settings.overlay, mtu: mtu, key: key)
-        if store.network(of: settings.node) != own {
-            try await store.write([StoreChange(NodeStatusKeys.networkKey(settings.node), own.encoded)])
-        }
+        try await store.update(settings.node, in: Tables.nodeNetwork, to: own)
         let facts = facts()
         mismatches = facts.sorted { $0.key < $1.key }.compactMap { own.mismatch(with: $0.value, of: $0.key) }
         let plan = OverlayPlan(

@@ -19,12 +19,12 @@ extension NodeNetwork {
     @discardableResult
     func confirmedSubnet() async throws -> IPv4Subnet {
         if let usableSubnet { return usableSubnet }
-        let (change, deadline) = (Alarm(), ContinuousClock.now + Self.subnetTimeout)
+        let (change, deadline) = (Alarm(clock: clock), clock.now + Self.subnetTimeout)
         nextWaiter += 1
         let id = nextWaiter
         waiters[id] = change
         defer { waiters[id] = nil }
-        while ContinuousClock.now < deadline, !Task.isCancelled {
+        while clock.now < deadline, !Task.isCancelled {
             change.set(deadline)
             await change.wait()
             if let usableSubnet { return usableSubnet }
@@ -82,8 +82,7 @@ extension NodeNetwork {
                 foreign: foreign.map(\.subnet)
             )
             guard let wanted = claims.evaluate(view, now: now()) else { break }
-            let key = NetworkKeys.subnet(settings.node)
-            try await store.write([StoreChange(StoreBucket.network, key, Array(wanted.description.utf8))])
+            try await store.write([Tables.subnets.put(wanted, at: settings.node)])
             logger.info("claimed a subnet", metadata: ["subnet": "\(wanted)"])
         }
         if claims.standing != before { logStanding() }
@@ -145,7 +144,7 @@ extension NodeNetwork {
 
     func moveContainersIfDue() async throws {
         if move.isPending {
-            try await moveContainers()
+            try await moveContainers?()
             move.containersMoved()
         }
         if let subnet = move.unrecorded {

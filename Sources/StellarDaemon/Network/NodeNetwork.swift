@@ -48,6 +48,7 @@ actor NodeNetwork {
     let addresses: IPAllocator
     let files: HostFiles
     let logger: Logger
+    let clock: HostClock
     let now: @Sendable () -> Duration
     private let turn = KeyedLock<Int>()
 
@@ -58,7 +59,7 @@ actor NodeNetwork {
     private(set) var expectsOthers = false
 
     var move = SubnetMove()
-    var moveContainers: @Sendable () async throws -> Void = {}
+    var moveContainers: (@Sendable () async throws -> Void)?
 
     var outcome = Overlay.Outcome()
     /// What the host has since this daemon started.
@@ -89,8 +90,10 @@ actor NodeNetwork {
         addresses: IPAllocator,
         files: HostFiles,
         now: @escaping @Sendable () -> Duration = NodeNetwork.sinceStart(),
+        clock: HostClock = .system,
         logger: Logger
     ) {
+        self.clock = clock
         self.settings = settings
         (self.store, self.database, self.gossip) = (store, database, gossip)
         (self.host, self.addresses, self.files) = (host, addresses, files)
@@ -126,16 +129,12 @@ actor NodeNetwork {
 
     /// Reconciles until the task is cancelled.
     func run() async {
-        let claimChanges = store.changes(in: StoreBucket.network)
-        let statusChanges = store.changes(in: StoreBucket.nodes)
+        let feeds = [
+            store.changes(in: Tables.subnets), store.changes(in: Tables.routes), store.changes(in: Tables.nodeNetwork),
+        ]
         let losses = host.overlayLosses()
-        let changed = Alarm()
         await withDiscardingTaskGroup { group in
-            group.addTask { for await _ in claimChanges { changed.wake() } }
-            group.addTask {
-                for await change in statusChanges where Self.isAboutNetworks(change) { changed.wake() }
-            }
-            group.addTask { await self.follow(changed) }
+            group.addTask { await self.follow(feeds) }
             group.addTask { await self.reconcileUntilConfirmed() }
             group.addTask { await self.repairPeriodically() }
             group.addTask { await self.restoreOverlay(after: losses) }
@@ -143,12 +142,14 @@ actor NodeNetwork {
         }
     }
 
-    /// Begins with the changes from before the feeds were open.
-    private func follow(_ changed: Alarm) async {
-        while !Task.isCancelled {
+    private func controller(interval: Duration? = nil) -> Controller {
+        Controller(failure: "network not ready", interval: interval, clock: clock, logger: logger)
+    }
+
+    private func follow(_ feeds: [TableFeed]) async {
+        await controller().run(on: feeds) {
             await reconcile()
-            try? await Task.sleep(for: await pause)
-            await changed.wait()
+            try await clock.sleep(for: pause)
         }
     }
 
@@ -167,23 +168,17 @@ actor NodeNetwork {
     /// A new node's containers need about as long to start.
     private static let maximumPause = Duration.seconds(3)
 
-    /// Whether a change is about another node's network: most are about slots.
-    private static func isAboutNetworks(_ change: StoreNews) -> Bool {
-        guard case .entries(let entries) = change else { return true }
-        return entries.contains { NodeStatusKeys.node(ofNetwork: $0.key.key) != nil }
-    }
-
     /// Reconciles again and again while containers may not start: before the first claim is held, and while another node has
     /// an older claim of the subnet.
     private func reconcileUntilConfirmed() async {
         for await _ in unconfirmed {
             while usableSubnet == nil {
                 if case let pause = await pause, pause > .zero {
-                    try? await Task.sleep(for: pause)
+                    try? await clock.sleep(for: pause)
                     await reconcile()
                 }
                 await collectAcknowledgements()
-                guard (try? await Task.sleep(for: Self.confirmPeriod)) != nil else { return }
+                guard (try? await clock.sleep(for: Self.confirmPeriod)) != nil else { return }
                 await reconcile()
             }
         }
@@ -193,14 +188,14 @@ actor NodeNetwork {
     private static let restorePause = Duration.milliseconds(200)
 
     private func restoreOverlay(after losses: AsyncStream<Void>) async {
-        for await _ in losses {
+        await controller().run(on: [losses], waitsFirst: true) {
             await reconcile()
-            try? await Task.sleep(for: Self.restorePause)
+            try? await clock.sleep(for: Self.restorePause)
         }
     }
 
     private func repairPeriodically() async {
-        while (try? await Task.sleep(for: settings.repairPeriod)) != nil {
+        await controller(interval: settings.repairPeriod).run(waitsFirst: true) {
             await logFailure { try await self.host.repair() }
             await reconcile()
         }
@@ -236,7 +231,7 @@ actor NodeNetwork {
     }
 
     /// Logs each reason once, until a run succeeds. The next reconcile retries what failed.
-    private func logFailure(of body: () async throws -> Void) async {
+    private func logFailure(of body: @Sendable () async throws -> Void) async {
         do {
             try await body()
             loggedReasons = []

@@ -18,6 +18,7 @@ actor NodePorts {
     private let publish: @Sendable ([PortForward]) async throws -> Void
     /// The program of this host that has a port.
     private let holder: @Sendable (PublishedPort) -> String?
+    private let controller: Controller
     private let logger: Logger
     private let turn = KeyedLock<Int>()
 
@@ -35,8 +36,10 @@ actor NodePorts {
         directory: ServiceDirectory,
         publish: @escaping @Sendable ([PortForward]) async throws -> Void,
         holder: @escaping @Sendable (PublishedPort) -> String?,
+        clock: HostClock,
         logger: Logger
     ) {
+        controller = Controller(failure: "cannot publish ports", clock: clock, logger: logger)
         (self.node, self.book, self.directory) = (node, book, directory)
         (self.publish, self.holder, self.logger) = (publish, holder, logger)
     }
@@ -55,20 +58,25 @@ actor NodePorts {
 
     /// Follows apps and replicas until cancelled. The ports stay.
     func run() async {
-        let update: @Sendable () async -> Void = { await self.update() }
-        await book.follow(with: directory, every: Self.period, change: { await self.follow() }, pass: update)
+        await controller.run(on: [book.changes(), directory.news()]) { await follow() }
     }
+
+    /// Nothing signals that the firewall works again or that another process has released a port.
+    private var needsRetry: Bool { failure != nil || !taken.isEmpty }
 
     /// A replica without ports changes nothing.
     private func follow() async {
         let changed = directory.takeChanges(for: .ports)
-        if let basis, basis.versions == book.current.versions, basis.services.isDisjoint(with: changed) { return }
+        if !needsRetry, let basis, basis.versions == book.current.versions, basis.services.isDisjoint(with: changed) {
+            return
+        }
         await update()
     }
 
     /// Returns when the host's ports lead to the replicas that take requests now.
     func update() async {
         await turn.withUncancelledLock(0) { await self.updateInTurn() }
+        if needsRetry { controller.wake(after: Self.period) }
     }
 
     private func updateInTurn() async {

@@ -38,6 +38,7 @@ actor NodeProxy {
     private let book: LiveAppCache
     private let directory: ServiceDirectory
     private let certificates: SharedCertificates
+    private let clock: HostClock
     private let logger: Logger
 
     private(set) var routes = ProxyRoutes([])
@@ -71,10 +72,12 @@ actor NodeProxy {
         book: LiveAppCache,
         directory: ServiceDirectory,
         certificates: SharedCertificates,
+        clock: HostClock,
         logger: Logger
     ) {
         (self.settings, self.parts, self.book) = (settings, parts, book)
         (self.directory, self.certificates, self.logger) = (directory, certificates, logger)
+        self.clock = clock
         files = ProxyFiles(parts: parts)
         log = CaddyLog(directory: parts.logDirectory)
     }
@@ -99,11 +102,11 @@ actor NodeProxy {
 
     /// Waits until the proxy serves the apps that this node knows or has failed to, but no longer than `limit`.
     func waitUntilCurrent(limit: Duration) async throws {
-        let end = ContinuousClock.now + limit
-        while ContinuousClock.now < end, book.current.apps.values.contains(where: \.app.hasHost) {
+        let end = clock.now + limit
+        while clock.now < end, book.current.apps.values.contains(where: \.app.hasHost) {
             if case .failed = status { return }
             if basis == book.current.versions, loaded == checked.apps || refused?.apps == checked.apps { return }
-            try await Task.sleep(for: .milliseconds(20))
+            try await clock.sleep(for: .milliseconds(20))
         }
     }
 
@@ -121,28 +124,43 @@ actor NodeProxy {
     func run() async {
         // The storage must belong to Caddy's user before certificates are written to it. Starting Caddy reports any error.
         try? parts.user.prepare()
+        // Separate controllers, so that a slow start or reload of Caddy does not delay changes to the replica lists.
+        let feeds: [any AsyncSequence & Sendable] = [book.changes(), directory.news()]
         await withDiscardingTaskGroup { group in
-            group.addTask {
-                await self.book.follow(with: self.directory, every: Self.period) {
-                    await self.follow()
-                } pass: {
-                    await self.update()
-                    await self.shareCertificates()
-                    await self.endSilent()
-                    await self.keepRunning()
-                    await self.orderCertificates()
-                    await self.passOnErrors()
-                }
+            for feed in feeds {
+                let routing = Controller(failure: "cannot update the proxy's routes", clock: clock, logger: logger)
+                group.addTask { await routing.run(on: [feed], waitsFirst: true) { await self.follow() } }
             }
-            group.addTask {
-                let news = self.certificates.news()
-                // Sync uploaded certificates first, so that ACME does not issue duplicates.
-                _ = await self.certificates.synchronize(only: .added)
-                for await _ in news {
-                    _ = await self.certificates.synchronize(only: .added)
-                    await self.shareCertificates()
-                }
-            }
+            group.addTask { await self.supervise() }
+            group.addTask { await self.followCertificates() }
+        }
+    }
+
+    private func supervise() async {
+        let controller = Controller(
+            failure: "cannot check the proxy",
+            interval: Self.period,
+            clock: clock,
+            logger: logger
+        )
+        await controller.run {
+            await update()
+            await shareCertificates()
+            await endSilent()
+            await keepRunning()
+            await orderCertificates()
+            await passOnErrors()
+        }
+    }
+
+    private func followCertificates() async {
+        let changes = certificates.news()
+        // Sync uploaded certificates first, so that ACME does not issue duplicates.
+        _ = await certificates.synchronize(only: .added)
+        let controller = Controller(failure: "cannot share certificates", clock: clock, logger: logger)
+        await controller.run(on: changes, waitsFirst: true) {
+            _ = await certificates.synchronize(only: .added)
+            await shareCertificates()
         }
     }
 
@@ -289,8 +307,8 @@ actor NodeProxy {
         case .failed: await certificates.announce(nil)
         case .running:
             isRunning = true
-            await certificates.announce(.now)
-        case .unused: await certificates.announce(parts.caddyPath() == nil ? nil : .soon)
+            await certificates.announce(.running)
+        case .unused: await certificates.announce(parts.caddyPath() == nil ? nil : .starting)
         }
         await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
         if isRunning { await certificates.order(port: UInt16(clamping: settings.httpsPort)) }
@@ -322,16 +340,16 @@ actor NodeProxy {
     func drained(_ targets: Set<ProxyTarget>, within timeout: Duration) async {
         guard case .running = status, !targets.isEmpty else { return }
         await follow()
-        let end = ContinuousClock.now + timeout
-        try? await Task.sleep(for: Self.refreshTime)
-        while ContinuousClock.now < end {
+        let end = clock.now + timeout
+        try? await clock.sleep(for: Self.refreshTime)
+        while clock.now < end {
             if let busy = try? await admin.requests() {
                 if targets.isDisjoint(with: busy.keys) { return }
             } else if parts.running(.caddy) == nil {
                 // One that only responds late may still have requests.
                 return
             }
-            try? await Task.sleep(for: Self.drainInterval)
+            try? await clock.sleep(for: Self.drainInterval)
         }
     }
 
@@ -426,15 +444,15 @@ actor NodeProxy {
             await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
             if parts.running(.names) == nil { try await parts.startNames() }
         }
-        let end = ContinuousClock.now + Self.processLimit
+        let end = clock.now + Self.processLimit
         while let process = parts.running(.caddy) {
             // A Caddy that an earlier daemon started may still listen on other ports.
             if await admin.isConfigured(), !isNew || acceptsConnections { return await adopt(process) }
-            guard ContinuousClock.now < end else {
+            guard clock.now < end else {
                 process.signal(SIGKILL)
                 throw DiskError(.unavailable, "caddy did not start within \(GoDuration.format(Self.processLimit))")
             }
-            try await Task.sleep(for: .milliseconds(25))
+            try await clock.sleep(for: .milliseconds(25))
         }
         throw DiskError(.unavailable, exitReason)
     }
@@ -471,9 +489,9 @@ actor NodeProxy {
         status = .failed(reason)
         loaded = nil
         caddy.signal(SIGTERM)
-        let end = ContinuousClock.now + Self.processLimit
-        while caddy.isRunning, ContinuousClock.now < end {
-            guard (try? await Task.sleep(for: .milliseconds(25))) != nil else { return }
+        let end = clock.now + Self.processLimit
+        while caddy.isRunning, clock.now < end {
+            guard (try? await clock.sleep(for: .milliseconds(25))) != nil else { return }
         }
         caddy.signal(SIGKILL)
     }

@@ -39,7 +39,7 @@ struct APIArea: Sendable {
 
     /// Makes the servers of the sockets of apps. Their roles hold in an open cluster, too.
     static func forApps(_ services: [RPCService], events: EventLog, _ context: DaemonContext) -> AppSockets.Listen {
-        let rule = MembersOnly(cluster: "", events: events, logger: context.logger("api"))
+        let rule = MembersOnly(cluster: "", isRevoked: { _, _ in false }, events: events, logger: context.logger("api"))
         return { path in
             let all = services.map { $0.authorized(by: rule) }
             let server = RPCServer(services: all, configuration: settings(tls: nil), logger: context.logger("rpc"))

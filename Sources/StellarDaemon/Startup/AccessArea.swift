@@ -161,11 +161,10 @@ extension AccessParts {
         guard let identity = context.identity else { return nil }
         let records = AccessRecords(store: cluster.store)
         let bridge = context.configuration.bridge
-        let work = RecurringWork(logger: context.logger("access"))
         context.problems.register(.node) {
             let revoked =
                 "this node was removed, or another host took its name; to join again, start it with an empty data directory"
-            return work.problems + (records.isRevoked(identity.fingerprint) ? [revoked] : [])
+            return records.isRevoked(identity.fingerprint) ? [revoked] : []
         }
         self.init(
             identity: identity,
@@ -184,10 +183,8 @@ extension AccessParts {
                 cluster: cluster,
                 records: records,
                 port: HostPort(context.configuration.grpcAddress)?.port ?? DaemonConfiguration.defaultPort,
-                work: work,
                 logger: context.logger("access")
-            ),
-            work: work
+            )
         )
     }
 }

@@ -6,6 +6,7 @@ import StellarRPC
 import StellarState
 import StellarStore
 import StellarSystem
+import Synchronization
 
 /// What a node does about access while it runs.
 struct AccessKeeper: ServiceLifecycle.Service {
@@ -14,6 +15,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
     /// A clock can jump past the end of the certificate at any time.
     private static let period = Duration.seconds(5)
 
+    var context: DaemonContext
     /// nil in an open cluster.
     var parts: AccessParts?
     /// nil in a secured cluster.
@@ -22,7 +24,11 @@ struct AccessKeeper: ServiceLifecycle.Service {
 
     func run() async throws {
         guard let parts else {
-            await cancelWhenGracefulShutdown { await securing?.followOthers() }
+            await cancelWhenGracefulShutdown {
+                await securing?.followOthers(
+                    with: controller("cannot follow the secured nodes", interval: ClusterSecuring.period)
+                )
+            }
             return try await gracefulShutdown()
         }
         await cancelWhenGracefulShutdown {
@@ -33,63 +39,83 @@ struct AccessKeeper: ServiceLifecycle.Service {
                 }
                 group.addTask { await keepCertificate(parts) }
                 group.addTask { await createRevisionKey(parts) }
-                group.addTask { for await _ in parts.records.changes() { closeRefused(parts.credentials) } }
                 group.addTask {
-                    while (try? await Task.sleep(for: Self.period)) != nil { closeExpired(parts.identity.clock) }
+                    await controller("cannot close connections", interval: nil).run(
+                        on: parts.records.revocations(),
+                        waitsFirst: true
+                    ) {
+                        closeRefused(parts.credentials)
+                    }
                 }
                 group.addTask { await closeOld(after: parts.rotated) }
-                group.addTask { await parts.gossipKeys.run() }
+                group.addTask { await keepGossipKeys(parts.gossipKeys) }
             }
         }
     }
 
+    private func controller(_ failure: String, interval: Duration? = Self.period) -> Controller {
+        context.controller(failure: failure, interval: interval, area: "access")
+    }
+
     private func recordFounding(_ parts: AccessParts) async {
-        while parts.identity.isFounder, !Task.isCancelled {
-            let isStored = await parts.work.run("cannot open the admission window") {
-                if NearbyHosts.isPrivate(parts.gossipKeys.cluster.own.address) {
-                    try await parts.records.openWindow(.initial, length: Self.initialWindow, now: WallClock.now())
-                }
-                try await parts.records.setGossipKeyTime(WallClock.now())
+        guard parts.identity.isFounder else { return }
+        let controller = controller("cannot open the admission window")
+        await controller.run {
+            let now = context.clock.unixSeconds
+            if NearbyHosts.isPrivate(parts.gossipKeys.cluster.own.address) {
+                try await parts.records.openWindow(.initial, length: Self.initialWindow, now: now)
             }
-            if isStored { return }
-            try? await Task.sleep(for: Self.period)
+            try await parts.records.setGossipKeyTime(now)
+            controller.stop()
         }
     }
 
     /// Logs when the admission window opens and closes.
     private func logWindow(_ parts: AccessParts) async {
-        var logged: String?
-        repeat {
+        let logged = Mutex<String?>(nil)
+        let controller = controller("cannot check the admission window", interval: .seconds(60))
+        await controller.run(on: [parts.records.store.changes(in: Tables.admissionWindow)]) {
             let warning = parts.admissions.windowWarning
-            if warning != logged { parts.gossipKeys.logger.notice("\(warning ?? "the admission window is closed")") }
-            logged = warning
-        } while (try? await Task.sleep(for: Self.period)) != nil
+            if logged.withLock({ exchange(&$0, with: warning) }) != warning {
+                parts.gossipKeys.logger.notice("\(warning ?? "the admission window is closed")")
+            }
+            // An open window closes without a write.
+            if warning != nil { controller.wake(after: Self.period) }
+        }
     }
 
     /// Creates the key of revision ids if the cluster has none. A node with peers first waits for their records.
     private func createRevisionKey(_ parts: AccessParts) async {
         let cluster = parts.gossipKeys.cluster
-        repeat {
-            guard RevisionIDs(cluster.store).key == nil else { return }
+        let controller = controller("cannot store the key of revision ids")
+        await controller.run {
+            guard RevisionIDs(cluster.store).key == nil else { return controller.stop() }
             let hasPeers = await !cluster.gossip.peers().isEmpty
-            guard parts.identity.isFounder || cluster.store.hasExchanged || !hasPeers else { continue }
-            await parts.work.run("cannot store the key of revision ids") {
-                try await RevisionIDs.createKey(in: cluster.store)
-            }
-        } while (try? await Task.sleep(for: Self.period)) != nil
+            guard parts.identity.isFounder || cluster.store.hasExchanged || !hasPeers else { return }
+            try await RevisionIDs.createKey(in: cluster.store)
+        }
     }
 
+    /// Renews and publishes this node's certificate, and disconnects clients whose certificates have expired.
     private func keepCertificate(_ parts: AccessParts) async {
         let identity = parts.identity
-        var reported: Int64?
-        repeat {
-            await parts.work.run("cannot renew this node's certificate") {
-                try identity.renewIfDue(now: identity.clock.now, parts.gossipKeys.logger)
-            }
+        let reportedExpiry = Mutex<Int64?>(nil)
+        let renewal = controller("cannot renew this node's certificate")
+        await controller("cannot store this node's key").run {
+            closeExpired(identity.clock)
+            await renewal.attempt { try identity.renewIfDue(now: identity.clock.now, parts.gossipKeys.logger) }
             let expiry = identity.expiry
-            guard expiry != reported else { continue }
-            if await parts.work.run("cannot store this node's key", parts.credentials.reportOwn) { reported = expiry }
-        } while (try? await Task.sleep(for: Self.period)) != nil
+            guard reportedExpiry.withLock({ $0 }) != expiry else { return }
+            try await parts.credentials.reportOwn()
+            reportedExpiry.withLock { $0 = expiry }
+        }
+    }
+
+    private func keepGossipKeys(_ keys: GossipKeys) async {
+        let dateCheck = controller("cannot reach the other nodes; check this node's date")
+        await controller("cannot change the gossip key").run(waitsFirst: true) {
+            try await keys.reconcile(dateCheck: dateCheck)
+        }
     }
 
     /// The last step still returns to the node that leads the change. That node changes the gossip key a second later.
@@ -104,10 +130,10 @@ struct AccessKeeper: ServiceLifecycle.Service {
             await rotated.wait()
             // From here on, the old authority passes no handshake.
             _ = try? server.reloadCertificates()
-            guard (try? await Task.sleep(for: Self.stepRest)) != nil else { return }
+            guard (try? await context.clock.sleep(for: Self.stepRest)) != nil else { return }
             // A false node would fetch the new gossip key. A client without a name may be in the middle of its handshake.
             server.closeConnections { $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil) }
-            guard (try? await Task.sleep(for: Self.rotationRest)) != nil else { return }
+            guard (try? await context.clock.sleep(for: Self.rotationRest)) != nil else { return }
             server.closeConnections { $0.certificate != nil }
         }
     }

@@ -85,13 +85,15 @@ struct ClusterArea: Sendable {
             own: context.node.id,
             book: disk.leases,
             others: NodeLeases(cluster: cluster, clients: try Self.clients(context, disk.store)),
-            nodes: { [store = disk.store] in Set(store.machines) }
+            nodes: { [store = disk.store] in Set(store.machines) },
+            clock: context.clock,
+            logger: context.logger("reconcile")
         )
     }
 
     /// What notices at once that another daemon is gone.
     func peerWatcher(_ context: DaemonContext, _ store: any StorePort) throws -> PeerWatcher {
-        PeerWatcher(gossip: gossip, clients: try Self.clients(context, store))
+        PeerWatcher(gossip: gossip, clients: try Self.clients(context, store), clock: context.clock)
     }
 
     private static func clients(_ context: DaemonContext, _ store: any StorePort) throws -> NodeClients {

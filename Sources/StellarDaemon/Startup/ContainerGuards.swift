@@ -1,12 +1,13 @@
 import ServiceLifecycle
+import StellarAgent
 import StellarCore
 import StellarNet
 import StellarRuntime
 import StellarState
 
 /// What `api`, `isolated` and `userns` of services need of this node, before a process starts and while it runs.
-struct ContainerGuards: ServiceLifecycle.Service {
-    /// Between two attempts after a failure.
+struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
+    /// How often to repair sockets and firewall rules even if nothing has changed.
     private static let period = Duration.seconds(15)
 
     let sockets: AppSockets
@@ -14,19 +15,28 @@ struct ContainerGuards: ServiceLifecycle.Service {
     private let network: ContainerNetwork
     private let book: LiveAppCache
     private let directory: ServiceDirectory
-    private let work: RecurringWork
+    private let socketUpdates: Controller
+    private let firewallUpdates: Controller
 
     init(_ context: DaemonContext, _ disk: StoreArea, _ network: ContainerNetwork, _ book: LiveAppCache) {
         (self.network, self.book, directory) = (network, book, disk.directory)
         sockets = AppSockets(stateDirectory: context.configuration.stateDirectory, book: book)
         isolation = Isolation(network: network, book: book, directory: directory, owners: disk.addresses.owners)
-        work = RecurringWork(logger: context.logger("access"))
-        context.problems.register(.node) { [work] in work.problems }
+        socketUpdates = context.controller(
+            failure: "cannot serve the API to containers",
+            interval: Self.period,
+            area: "access"
+        )
+        firewallUpdates = context.controller(
+            failure: "cannot update the firewall of a container",
+            interval: Self.period,
+            area: "access"
+        )
         context.resources.add { [sockets] in await sockets.close() }
     }
 
     /// - Throws: where the slot would be less protected than its service says. It does not start then.
-    func prepare(_ slot: Slot) async throws {
+    func prepareSandbox(for slot: Slot) async throws {
         if let socket = AppSocket(slot) { try await sockets.open(socket) }
         if slot.service.userNamespace == .auto {
             try await network.makeNamespace("\(slot.id)", users: UserMapping(container: "\(slot.id)").line)
@@ -36,12 +46,11 @@ struct ContainerGuards: ServiceLifecycle.Service {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            await book.follow(with: directory, every: Self.period, change: update, pass: update)
+            async let sockets: Void = socketUpdates.run(on: [book.changes(), directory.news()]) {
+                try await self.sockets.update()
+            }
+            await firewallUpdates.run(on: [book.changes(), directory.news()]) { try await isolation.update() }
+            await sockets
         }
-    }
-
-    private func update() async {
-        _ = await work.run("cannot serve the API to containers") { try await sockets.update() }
-        _ = await work.run("cannot update the firewall of a container") { try await isolation.update() }
     }
 }

@@ -1,12 +1,14 @@
 import Logging
 import StellarCore
 import StellarState
+import StellarSystem
 
 /// What every area of the daemon is built with.
 struct DaemonContext: Sendable {
     var configuration: DaemonConfiguration
     var problems = Problems()
     var resources = OpenResources()
+    let clock = HostClock.system
     let restart = Restart()
     /// Who this node is in a secured cluster; nil in any other.
     var identity: NodeIdentity?
@@ -29,6 +31,13 @@ struct DaemonContext: Sendable {
     /// A logger like the daemon's for one area: `stellar.AREA`.
     func logger(_ area: String) -> Logger {
         Logger(label: "stellar.\(area)") { [configuration] in StandardErrorLog(label: $0, configuration) }
+    }
+
+    /// Creates a controller whose failures are reported as problems of this node.
+    func controller(failure: String, interval: Duration? = nil, area: String) -> Controller {
+        let controller = Controller(failure: failure, interval: interval, clock: clock, logger: logger(area))
+        problems.register(.node) { controller.problems }
+        return controller
     }
 
     var privilegePolicy: PrivilegePolicy { PrivilegePolicy(allowedMounts: configuration.allowedMounts) }

@@ -33,7 +33,7 @@ extension DaemonParts {
         runtime.reconciler.announceKnown()
         return [
             StoreService(store: store),
-            AccessKeeper(parts: control.access, securing: control.securing, server: api.servers[0]),
+            AccessKeeper(context: context, parts: control.access, securing: control.securing, server: api.servers[0]),
             ReconcileService(reconciler: runtime.reconciler, runtime: runtime.runtime, apps: apps),
             StatusService(
                 reconciler: runtime.reconciler,
@@ -41,7 +41,9 @@ extension DaemonParts {
                 forgotten: ForgottenNodes(store: store, gossip: gossip, forget: operations.forgetHere),
                 peerWatcher: peerWatcher,
                 capacity: .ofThisMachine(),
-                hasPeers: { await !gossip.peers().isEmpty }
+                hasPeers: { await !gossip.peers().isEmpty },
+                clock: context.clock,
+                logger: context.logger("cluster")
             ),
             VolumeKeeper(volumes: runtime.volumes, reconciler: runtime.reconciler), RecordService(directory: directory),
             NetworkKeeper(network: network.nodeNetwork),

@@ -88,10 +88,19 @@ struct DaemonParts: Sendable {
             directory: disk.directory,
             publish: { try await network.network.publish($0) },
             holder: network.portHolder,
+            clock: context.clock,
             logger: context.logger("ports")
         )
         context.problems.register(.node) { await ports.problems }
         return ports
+    }
+
+    private static func proxyParts(_ configuration: DaemonConfiguration) -> ProxyParts {
+        ProxyParts(
+            stateDirectory: "\(configuration.stateDirectory)/proxy",
+            dataDirectory: "\(configuration.dataDirectory)/proxy",
+            ownProgram: Disk.ownProgram
+        )
     }
 
     private static func proxy(
@@ -101,11 +110,7 @@ struct DaemonParts: Sendable {
         _ cluster: ClusterOperations
     ) -> NodeProxy {
         let configuration = context.configuration
-        let parts = ProxyParts(
-            stateDirectory: "\(configuration.stateDirectory)/proxy",
-            dataDirectory: "\(configuration.dataDirectory)/proxy",
-            ownProgram: Disk.ownProgram
-        )
+        let parts = proxyParts(configuration)
         let proxy = NodeProxy(
             .init(
                 httpPort: configuration.proxyHTTPPort,
@@ -129,6 +134,7 @@ struct DaemonParts: Sendable {
                 nodes: { await cluster.gossip.members().filter { $0.isSelf || $0.state == .alive }.map(\.name) },
                 logger: context.logger("proxy")
             ),
+            clock: context.clock,
             logger: context.logger("proxy")
         )
         context.problems.register(.node) { await proxy.problems() }

@@ -39,6 +39,7 @@ struct NetworkArea: Sendable {
             ),
             addresses: disk.addresses,
             files: files,
+            clock: context.clock,
             logger: context.logger("network")
         )
         await disk.addresses.beforeAllocating { try await nodeNetwork.confirmedSubnet() }

@@ -35,9 +35,10 @@ struct RuntimeArea: Sendable {
             book: book,
             policy: context.privilegePolicy,
             containers: { try await runtime.containers(filters: []) },
+            clock: context.clock,
             logger: context.logger("volumes")
         )
-        context.problems.register(.node) { volumes.work.problems }
+        context.problems.register(.node) { volumes.problems }
         let port = port(configuration, runtime, volumes)
         let guards = ContainerGuards(context, disk, network.network, book)
         let runner = runner(configuration, port, network, guards)
@@ -62,7 +63,7 @@ struct RuntimeArea: Sendable {
             processes: HostProcesses(namespace: configuration.namespace),
             probes: HostProbes(runtime: port.runtime),
             puller: ImagePuller(runtime: port),
-            protect: guards.prepare
+            sandbox: guards
         )
     }
 
@@ -95,24 +96,33 @@ struct RuntimeArea: Sendable {
         drain: ReplicaDrain,
         leases: Leases
     ) -> Reconciler {
-        let store = disk.store
-        return Reconciler(
+        Reconciler(
             node: context.node,
             runner: runner,
             book: book,
             journal: SlotJournal(database: disk.database),
             addresses: disk.addresses,
             directory: disk.directory,
-            awaitsOthers: {
-                guard await !gossip.peers().isEmpty else { return false }
-                let isAlone = await !gossip.members().contains { !$0.isSelf && $0.state == .alive }
-                return isAlone || !store.hasSynced
-            },
-            drained: { await drain($0, $1) },
-            announce: { await gossip.announce(isUnfit: $0) },
+            cluster: AgentCluster(gossip: gossip, store: disk.store, replicaDrain: drain),
             leases: leases,
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),
             logger: context.logger("reconcile")
         )
     }
+}
+
+/// Connects the agent to gossip and the proxies.
+private struct AgentCluster: ClusterPort {
+    var gossip: NodeGossip
+    var store: ReplicatedStore
+    var replicaDrain: ReplicaDrain
+
+    func awaitsOthers() async -> Bool {
+        guard await !gossip.peers().isEmpty else { return false }
+        let isAlone = await !gossip.members().contains { !$0.isSelf && $0.state == .alive }
+        return isAlone || !store.hasSynced
+    }
+
+    func drain(_ id: ContainerID, replica: Replica) async { await replicaDrain(id, replica) }
+    func announce(isUnfit: Bool) async { await gossip.announce(isUnfit: isUnfit) }
 }

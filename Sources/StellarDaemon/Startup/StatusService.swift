@@ -1,7 +1,9 @@
+import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
 import StellarState
+import StellarSystem
 
 /// Reports this node's facts and follows those of the others, and whether they are there, until the daemon stops.
 struct StatusService: ServiceLifecycle.Service {
@@ -11,16 +13,18 @@ struct StatusService: ServiceLifecycle.Service {
     var peerWatcher: PeerWatcher
     var capacity: NodeCapacity
     /// Whether other nodes are expected.
-    var hasPeers: @Sendable () async -> Bool = { false }
+    var hasPeers: @Sendable () async -> Bool
+    var clock: HostClock
+    var logger: Logger
 
     /// How long the first reports wait for another node and its clock. A new node whose own clock is a year ahead would move the
     /// stamps of all nodes by a year.
     private static let clockLimit = Duration.seconds(5)
 
     private func awaitClock() async {
-        let end = ContinuousClock.now + Self.clockLimit
-        while ContinuousClock.now < end, !reconciler.store.hasExchanged, await hasPeers() {
-            guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
+        let end = clock.now + Self.clockLimit
+        while clock.now < end, !reconciler.store.hasExchanged, await hasPeers() {
+            guard (try? await clock.sleep(for: .milliseconds(100))) != nil else { return }
         }
     }
 
@@ -33,9 +37,9 @@ struct StatusService: ServiceLifecycle.Service {
                     await reconciler.reportStatus()
                     await capacity
                 }
-                group.addTask { await names.run() }
-                group.addTask { await forgotten.run() }
-                group.addTask { await peerWatcher.run() }
+                group.addTask { await names.run(clock: clock, logger: logger) }
+                group.addTask { await forgotten.run(clock: clock, logger: logger) }
+                group.addTask { await peerWatcher.run(logger: logger) }
             }
         }
     }

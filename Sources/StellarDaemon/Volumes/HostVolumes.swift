@@ -21,8 +21,10 @@ struct HostVolumes: Sendable {
     var policy: PrivilegePolicy
     /// All containers of this node, also those of single commands.
     var containers: @Sendable () async throws -> [ContainerInfo]
-    var clock = HostClock.system
-    let work: RecurringWork
+    let clock: HostClock
+    private let leftoverCleanup: Controller
+    private let imageVolumeCleanup: Controller
+    private let reports: Controller
     /// Held while the volumes of a replica are changed, or its container is made.
     private let turn = KeyedLock<ContainerID>()
     /// Held while a container is made that has volumes of a replica: its own, or that of a command beside it.
@@ -35,31 +37,32 @@ struct HostVolumes: Sendable {
         book: LiveAppCache,
         policy: PrivilegePolicy,
         containers: @escaping @Sendable () async throws -> [ContainerInfo],
+        clock: HostClock = .system,
         logger: Logger
     ) {
         (folders, self.node, self.book) = (VolumeFolders(directory: directory), node, book)
-        (self.containers, work) = (containers, RecurringWork(logger: logger))
+        self.containers = containers
+        self.clock = clock
+        leftoverCleanup = Controller(failure: "cannot remove unfinished volumes", clock: clock, logger: logger)
+        imageVolumeCleanup = Controller(failure: "cannot remove a volume of an image", clock: clock, logger: logger)
+        reports = Controller(failure: "cannot report volumes", interval: Self.period, clock: clock, logger: logger)
         self.policy = policy
     }
 
     private var store: any StorePort { book.store }
 
+    var problems: [String] { leftoverCleanup.problems + imageVolumeCleanup.problems + reports.problems }
+
     /// Works until cancelled.
     ///
     /// - Parameter knowsApps: whether this node has the records of all apps.
     func run(knowsApps: @Sendable () async -> Bool) async {
-        var isClean = false
-        while !Task.isCancelled {
-            if !isClean {
-                isClean = await work.run("cannot remove what was left of volumes") {
-                    try await folders.removeUnfinished()
-                }
+        await reports.run {
+            if !leftoverCleanup.lastRunSucceeded {
+                await leftoverCleanup.attempt { try await folders.removeUnfinished() }
             }
-            if await knowsApps() {
-                await work.run("cannot remove a volume of an image") { try await removeOfEndedServices() }
-            }
-            await report()
-            try? await clock.sleep(for: Self.period)
+            if await knowsApps() { await imageVolumeCleanup.attempt { try await removeOfEndedServices() } }
+            try await writeReport(usedBy: nil)
         }
     }
 
@@ -67,25 +70,27 @@ struct HostVolumes: Sendable {
     ///
     /// - Parameter replica: a container was just made for it.
     func report(usedBy replica: ContainerID? = nil) async {
-        await work.run("cannot report volumes") {
-            try await reporting.withLock(0) {
-                let now = clock.unixSeconds
-                let known = Dictionary(store.volumes(of: node).map { ($0.id, $0.fact) }) { first, _ in first }
-                var facts: [VolumeID: VolumeStatus] = [:]
-                for id in try folders.ids() {
-                    var fact = known[id] ?? VolumeStatus(createdAt: now)
-                    // A copy inherits the mark of its source.
-                    let wasMarked =
-                        known[id].map { $0.needsAdmin == true }
-                        ?? store.volumes().contains { $0.id == id && $0.fact.needsAdmin == true }
-                    fact.needsAdmin = needsAdmin(id) ?? wasMarked ? true : nil
-                    if id.replica == replica { fact.usedAt = now }
-                    facts[id] = fact
-                }
-                let ids = Set(known.keys).union(facts.keys).filter { known[$0] != facts[$0] }.sorted()
-                guard !ids.isEmpty else { return }
-                try await store.write(ids.map { StoreChange(NodeStatusKeys.volumeKey(node, $0), facts[$0]?.encoded) })
+        await reports.attempt { try await writeReport(usedBy: replica) }
+    }
+
+    private func writeReport(usedBy replica: ContainerID?) async throws {
+        try await reporting.withLock(0) {
+            let now = clock.unixSeconds
+            let known = Dictionary(store.volumes(of: node).map { ($0.id, $0.fact) }) { first, _ in first }
+            var facts: [VolumeID: VolumeStatus] = [:]
+            for id in try folders.ids() {
+                var fact = known[id] ?? VolumeStatus(createdAt: now)
+                // A copy inherits the mark of its source.
+                let wasMarked =
+                    known[id].map { $0.needsAdmin == true }
+                    ?? store.volumes().contains { $0.id == id && $0.fact.needsAdmin == true }
+                fact.needsAdmin = needsAdmin(id) ?? wasMarked ? true : nil
+                if id.replica == replica { fact.usedAt = now }
+                facts[id] = fact
             }
+            let ids = Set(known.keys).union(facts.keys).filter { known[$0] != facts[$0] }.sorted()
+            guard !ids.isEmpty else { return }
+            try await store.write(ids.map { Tables.volumes.put(facts[$0], at: NestedKey(node, $0)) })
         }
     }
 

@@ -29,7 +29,7 @@ package struct NodeMaintenance: Sendable {
     package func setSchedule(of node: String, _ schedule: NodeSchedule?) async throws {
         try await checkExists(node)
         guard context.store.schedule(of: node) != schedule else { return }
-        let change = StoreChange(NodeStatusKeys.scheduleKey(node), schedule.map { Array($0.rawValue.utf8) })
+        let change = Tables.nodeSchedule.put(schedule, at: node)
         try await context.store.write([change])
     }
 
@@ -60,8 +60,8 @@ package struct NodeMaintenance: Sendable {
         }
         guard nodes.contains(where: { $0.id == node && $0.isReachable }) else { return found }
         let listed = Set(found.map(\.id))
-        let stopping = context.store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.prefix(node) + "slots/")
-            .compactMap { NodeStatusKeys.slot($0.key.key)?.id }.filter { !listed.contains($0) }
+        let stopping = context.store.entries(in: Tables.replicas, under: node)
+            .compactMap { Tables.replicas.key(of: $0)?.child }.filter { !listed.contains($0) }
         return found + stopping.map { Replica(id: $0, target: apps[$0.app]?.assignment[$0], status: "it still stops") }
     }
 

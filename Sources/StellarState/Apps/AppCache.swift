@@ -56,26 +56,6 @@ package final class LiveAppCache: Sendable {
     /// The names of the apps that change from now on.
     package func changes() -> AppFeed { AppFeed(reader: readers.reader(AppFeed.Backlog())) }
 
-    /// Runs `change` after each change of apps and of replicas, and `pass` at once and every `period`, until cancelled.
-    package func follow(
-        with directory: ServiceDirectory,
-        every period: Duration,
-        change: @escaping @Sendable () async -> Void,
-        pass: @escaping @Sendable () async -> Void
-    ) async {
-        let (apps, replicas) = (changes(), directory.news())
-        await withDiscardingTaskGroup { group in
-            group.addTask { for await _ in apps { await change() } }
-            group.addTask { for await _ in replicas { await change() } }
-            group.addTask {
-                while !Task.isCancelled {
-                    await pass()
-                    try? await self.clock.sleep(for: period)
-                }
-            }
-        }
-    }
-
     /// Reads all apps when the daemon starts.
     package func load() {
         for entry in store.entries(StoreBucket.apps) { update(entry.key.key, arrival: nil) }

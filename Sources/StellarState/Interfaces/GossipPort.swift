@@ -4,6 +4,8 @@ package import StellarGossip
 package protocol GossipPort: Sendable {
     /// All known nodes with this one: dead nodes until they are forgotten, left nodes for a day.
     func members() async -> [ClusterMember]
+    /// Yields whenever a node joins, leaves, fails or changes its metadata. It does not yield when a node becomes suspect.
+    func changes() -> any AsyncSequence & Sendable
     /// Configured and remembered peers.
     func peers() async -> [JoinAddress]
     /// Round trips of this node's own pings, by the name of the other node.

@@ -12,7 +12,7 @@ package final class EventLog: Sendable {
     private let write: @Sendable (String) -> Void
 
     /// - Parameter write: gets each event as a line.
-    package init(_ write: @escaping @Sendable (String) -> Void = { _ in }) {
+    package init(_ write: @escaping @Sendable (String) -> Void) {
         self.write = write
     }
 

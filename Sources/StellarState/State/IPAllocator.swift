@@ -22,7 +22,7 @@ package actor IPAllocator {
     private var stored: [String: IPv4Address] = [:]
     /// The containers whose address the host has confirmed.
     private var confirmed: Set<String> = []
-    private var waitForSubnet: @Sendable () async throws -> Void = {}
+    private var waitForSubnet: (@Sendable () async throws -> Void)?
     private let turn = KeyedLock<Int>()
 
     /// - Parameter store: its node is the owner of the addresses.
@@ -95,7 +95,7 @@ package actor IPAllocator {
                 "cannot allocate an address of node \(node) on node \(self.node): call the daemon of node \(node)"
             )
         }
-        if !ids.isEmpty { try await waitForSubnet() }
+        if !ids.isEmpty { try await waitForSubnet?() }
         return try await turn.withUncancelledLock(0) {
             try await self.allocateInTurn(ids, changes: changes, alongside: alongside)
         }
@@ -189,7 +189,10 @@ package actor IPAllocator {
         stored[id] = nil
     }
 
-    private func key(_ id: String) -> String { "ips.\(NetworkKeys.encoded(node)).\(id)" }
+    /// Dots separate the parts of the key, so those in the node name are percent-encoded.
+    private func key(_ id: String) -> String {
+        "ips.\(node.replacing("%", with: "%25").replacing(".", with: "%2E")).\(id)"
+    }
 }
 
 /// Why a container gets no address.

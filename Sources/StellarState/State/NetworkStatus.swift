@@ -1,6 +1,6 @@
 package import StellarCore
 package import StellarNet
-package import StellarStore
+import StellarStore
 
 /// Where a node's containers are reached, as the node reports it in the replicated store under `<node>/network`. The store
 /// keeps it, so the routes to the node are right while it is down, and after any node restarts.
@@ -51,51 +51,11 @@ package struct NetworkStatus: StoredValue {
     }
 }
 
-/// The keys of subnets and routes in the bucket of the network.
-package enum NetworkKeys {
-    package static let subnets = "subnets."
-    package static let routes = "routes."
-
-    package static func subnet(_ node: String) -> String { subnets + encoded(node) }
-
-    /// The claims among the entries; undecodable ones are left out.
-    package static func claims(_ entries: [StoreEntry]) -> [SubnetClaim] {
-        entries.compactMap { entry in
-            guard entry.key.key.hasPrefix(subnets), let value = entry.value,
-                let subnet = IPv4Subnet(String(decoding: value, as: UTF8.self))
-            else { return nil }
-            let node = decoded(entry.key.key.dropFirst(subnets.count))
-            return SubnetClaim(node: node, subnet: subnet, stamp: entry.stamp.rawValue)
-        }
-    }
-
-    /// The routes that people added: `routes.<CIDR>` is `<CIDR>:<address>`.
-    package static func added(_ entries: [StoreEntry]) -> [AddedRoute] {
-        entries.compactMap { entry in
-            guard entry.key.key.hasPrefix(routes), let value = entry.value,
-                let subnet = IPv4Subnet(String(entry.key.key.dropFirst(routes.count)))
-            else { return nil }
-            let text = String(decoding: value, as: UTF8.self)
-            guard let colon = text.firstIndex(of: ":"),
-                let target = IPv4Address(String(text[text.index(after: colon)...]))
-            else { return nil }
-            return AddedRoute(destination: subnet, target: target)
-        }
-    }
-
-    /// A dot of a node's name would end it in `ips.<node>.<container id>`.
-    package static func encoded(_ node: String) -> String {
-        node.replacing("%", with: "%25").replacing(".", with: "%2E")
-    }
-
-    package static func decoded(_ text: some StringProtocol) -> String {
-        String(text).replacing("%2E", with: ".").replacing("%25", with: "%")
-    }
-}
-
 extension StorePort {
-    /// The claims of all nodes, also of those that must yield.
+    package func network(of node: String) -> NetworkStatus? { get(node, from: Tables.nodeNetwork) }
+
+    /// The subnet claims of all nodes, including claims that lose against an older one.
     package var subnetClaims: [SubnetClaim] {
-        NetworkKeys.claims(entries(StoreBucket.network, prefix: NetworkKeys.subnets))
+        rows(in: Tables.subnets).map { SubnetClaim(node: $0.key, subnet: $0.value, stamp: $0.stamp.rawValue) }
     }
 }

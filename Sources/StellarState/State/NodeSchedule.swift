@@ -1,8 +1,8 @@
-import StellarCore
+package import StellarCore
 import StellarStore
 
 /// Whether a node gets containers, as people say. A node without one gets them.
-package enum NodeSchedule: String, Sendable, Hashable {
+package enum NodeSchedule: String, StoredValue {
     /// It gets no new ones.
     case cordoned
     /// It gets no new ones, and those that it has move to other nodes.
@@ -21,22 +21,26 @@ package struct NodeTrouble: StoredValue {
     }
 }
 
+/// Whether a node's proxy can order certificates and answer ACME challenges.
+package enum ProxyReadiness: String, StoredValue {
+    case starting, running
+}
+
+extension NodeCapacity: StoredValue {}
+
 extension StorePort {
-    /// nil where the node gets containers.
-    package func schedule(of node: String) -> NodeSchedule? {
-        value(StoreBucket.nodes, NodeStatusKeys.scheduleKey(node).key)?.value.flatMap {
-            NodeSchedule(rawValue: String(decoding: $0, as: UTF8.self))
-        }
-    }
+    /// The names of all nodes that have reported their hardware and were not forgotten.
+    package var machines: [String] { keys(in: Tables.nodeInfo) }
 
-    package func trouble(of node: String) -> NodeTrouble? {
-        value(StoreBucket.nodes, NodeStatusKeys.troubleKey(node).key)?.value.flatMap { NodeTrouble($0) }
-    }
+    package func capacity(of node: String) -> NodeCapacity? { get(node, from: Tables.nodeInfo) }
 
-    /// Whether people said that a node does not come back.
-    package func isForgotten(_ node: String) -> Bool {
-        entry(StoreBucket.nodes, NodeStatusKeys.infoKey(node).key)?.isTombstone ?? false
-    }
+    /// nil if the node is neither cordoned nor draining.
+    package func schedule(of node: String) -> NodeSchedule? { get(node, from: Tables.nodeSchedule) }
+
+    package func trouble(of node: String) -> NodeTrouble? { get(node, from: Tables.nodeTrouble) }
+
+    /// Whether an operator ran `sctl cluster forget` for the node.
+    package func isForgotten(_ node: String) -> Bool { entry(node, in: Tables.nodeInfo)?.isTombstone ?? false }
 
     /// Why a node that is there gets no new containers, in words: `ctr-02 is cordoned`.
     package func reasonAgainst(_ node: String) -> String? {

@@ -7,18 +7,16 @@ import StellarSystem
 /// Internally a revision is named by a plain hash of its spec, which includes the environment. A client could use that hash to
 /// test guesses of a password, so it gets an HMAC of it under a key that only nodes and admins can read.
 package struct RevisionIDs {
-    private static let storeKey = StoreKey(StoreBucket.access, "revision-key")
-
     /// nil in an open cluster, which shows the plain hash.
     package let key: GossipKey?
 
     package init(_ store: any StorePort) {
-        key = store.value(Self.storeKey.bucket, Self.storeKey.key)?.value.flatMap { GossipKey($0) }
+        key = store.get(.only, from: Tables.revisionKey).flatMap { GossipKey($0) }
     }
 
     package static func createKey(in store: any StorePort) async throws {
         var random = RandomSource.system
-        try await store.write([StoreChange(storeKey, GossipKey(using: &random).bytes)])
+        try await store.write([Tables.revisionKey.put(GossipKey(using: &random).bytes, at: .only)])
     }
 
     /// Eight hexadecimal digits for the result of ``Revision/id(of:_:)``.

@@ -102,15 +102,15 @@ package final class ServiceDirectory: Sendable {
     package let zone: LiveZone
     private let state = Mutex(State())
     private let store: any StorePort
-    private let changes: StoreFeed
-    private let networkChanges: StoreFeed
+    private let changes: TableFeed
+    private let networkChanges: TableFeed
     private let listeners = Mutex<[AsyncStream<Void>.Continuation]>([])
 
     package init(store: any StorePort) {
         self.store = store
         zone = LiveZone()
-        changes = store.changes(in: StoreBucket.nameserver)
-        networkChanges = store.changes(in: StoreBucket.network)
+        changes = store.changes(in: Tables.dnsRecords)
+        networkChanges = store.changes(in: Tables.subnets)
     }
 
     // MARK: Replicas
@@ -248,10 +248,10 @@ package final class ServiceDirectory: Sendable {
     @discardableResult
     package func load() -> [String] {
         loadSubnets()
-        let entries = store.entries(StoreBucket.nameserver)
-        let gone = state.withLock { Set($0.made.keys) }.subtracting(entries.map { $0.key.key.lowercased() })
+        let names = store.keys(in: Tables.dnsRecords)
+        let gone = state.withLock { Set($0.made.keys) }.subtracting(names.map { $0.lowercased() })
         for name in gone { refresh(name) }
-        return entries.map(\.key.key).filter { !refresh($0) }
+        return names.filter { !refresh($0) }
     }
 
     /// Applies changes of the store until cancelled.
@@ -260,7 +260,7 @@ package final class ServiceDirectory: Sendable {
         for await news in changes {
             switch news {
             case .everything: load()
-            case .entries(let entries): for entry in entries { refresh(entry.key.key) }
+            case .entries(let entries): for name in entries.compactMap(Tables.dnsRecords.key) { refresh(name) }
             }
         }
         await subnets
@@ -279,19 +279,17 @@ package final class ServiceDirectory: Sendable {
     private func refresh(_ name: String) -> Bool {
         state.withLock { state in
             // In the lock: two at a time must not leave the older of what they saw.
-            let value = store.value(StoreBucket.nameserver, name)?.value
-            let records = value.map { StoredRecords.decode($0) }
-            state.made[name.lowercased()] = records ?? nil
-            zone.change { _ = $0.set((records ?? nil) ?? [], of: .name(name.lowercased())) }
-            return value == nil || records ?? nil != nil
+            let records = store.get(name, from: Tables.dnsRecords)
+            state.made[name.lowercased()] = records
+            zone.change { _ = $0.set(records ?? [], of: .name(name.lowercased())) }
+            return records != nil || !store.contains(name, in: Tables.dnsRecords)
         }
     }
 
     /// Replaces all records of a name. What people make has precedence over a replica's record of the same name.
     package func replace(_ name: String, with records: [Record]) async throws {
         let key = name.lowercased()
-        let value = records.isEmpty ? nil : StoredRecords.encode(records)
-        try await store.write([StoreChange(StoreBucket.nameserver, key, value)])
+        try await store.write([Tables.dnsRecords.put(records.isEmpty ? nil : records, at: key)])
         refresh(key)
     }
 

@@ -33,12 +33,8 @@ package struct NodeVolume: Sendable, Hashable {
 extension StorePort {
     /// The volumes of a node; nil: of all nodes. By id, and then the one with the newest data first.
     package func volumes(of node: String? = nil) -> [NodeVolume] {
-        entries(StoreBucket.nodes, prefix: node.map(NodeStatusKeys.volumePrefix) ?? "").compactMap { entry in
-            guard let (node, id) = NodeStatusKeys.volume(entry.key.key),
-                let fact = entry.value.flatMap({ VolumeStatus($0) })
-            else { return nil }
-            return NodeVolume(id: id, node: node, fact: fact)
-        }.sorted { left, right in
+        let all = node.map { rows(in: Tables.volumes, under: $0) } ?? rows(in: Tables.volumes)
+        return all.map { NodeVolume(id: $0.key.child, node: $0.key.parent, fact: $0.value) }.sorted { left, right in
             left.id != right.id
                 ? left.id < right.id : (left.fact.usedAt ?? 0, right.node) > (right.fact.usedAt ?? 0, left.node)
         }

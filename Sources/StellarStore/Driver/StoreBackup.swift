@@ -40,28 +40,6 @@ package enum StoreBackup {
         return changes
     }
 
-    /// The changes that restore a copy: the entries that differ here, and deletes of the keys that are not in it.
-    ///
-    /// Facts that nodes report of themselves are never restored. In the network's bucket the present entries stay, because
-    /// containers use them.
-    package static func changes(to copy: [StoreChange], from present: [StoreEntry]) -> [StoreChange] {
-        var held: [StoreKey: [UInt8]] = [:]
-        for entry in present { held[entry.key] = entry.value }
-        var changes = copy.filter { change in
-            switch change.key.bucket {
-            case StoreBucket.nodes, StoreBucket.store: false
-            case StoreBucket.network: held[change.key] == nil
-            default: held[change.key] != change.value
-            }
-        }
-        let kept = Set(copy.map(\.key))
-        for key in held.keys.sorted() where !kept.contains(key) {
-            guard ![StoreBucket.nodes, StoreBucket.network, StoreBucket.store].contains(key.bucket) else { continue }
-            changes.append(StoreChange(key, nil))
-        }
-        return changes
-    }
-
     private static func part(from bytes: inout ArraySlice<UInt8>) throws -> ArraySlice<UInt8> {
         let count = Int(try number(4, from: &bytes))
         guard count <= bytes.count else { throw StoreBackupError.damaged }

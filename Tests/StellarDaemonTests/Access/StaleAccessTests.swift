@@ -46,7 +46,7 @@ struct StaleAccessTests {
             let node = try nodes["n1"]
             try await asDeploy { _ = try await node.apps.create(app(privileged: false)) { _ in } }
             // The mark was not known when the deploy was accepted.
-            let key = NodeStatusKeys.volumeKey("n1", VolumeID(replica: replica, name: "data"))
+            let key = Tables.volumes.storeKey(NestedKey("n1", VolumeID(replica: replica, name: "data")))
             try await node.store.write([StoreChange(key, VolumeStatus(createdAt: 1, needsAdmin: true).encoded)])
             try await TemporaryDirectory.with { directory in
                 let volumes = HostVolumes(

@@ -51,8 +51,10 @@ actor SharedCertificates {
         (self.nodes, self.logger) = (nodes, logger)
     }
 
-    /// What the other nodes have changed. A change may be one of this node.
-    nonisolated func news() -> StoreFeed { store.changes(in: StoreBucket.proxy) }
+    /// The changes to the shared certificates, including this node's own.
+    nonisolated func news() -> [TableFeed] {
+        [store.changes(in: Tables.proxyFiles), store.changes(in: Tables.proxyGeneration)]
+    }
 
     // MARK: Storage
 
@@ -108,7 +110,7 @@ actor SharedCertificates {
             switch step {
             case .share(let place):
                 guard let files = storage.read(place) else { continue }
-                changes.append(StoreChange(StoreBucket.proxy, place.path, try seal(files, place, key)))
+                changes.append(Tables.proxyFiles.put(try seal(files, place, key), at: place.path))
             case .take(let place):
                 if place.kind == .authority, here[place] != nil, keepsAuthority { continue }
                 guard let files = files(of: place, keys) else { continue }
@@ -116,7 +118,7 @@ actor SharedCertificates {
                 guard place.kind == .authority else { continue }
                 storage.removeOwnCertificates()
                 if here[place] != nil { hasNewAuthority = true }
-            case .forget(let place): changes.append(StoreChange(StoreBucket.proxy, place.path, nil))
+            case .forget(let place): changes.append(Tables.proxyFiles.delete(place.path))
             case .remove(let place): storage.remove(place)
             }
         }
@@ -124,20 +126,15 @@ actor SharedCertificates {
         return hasNewAuthority
     }
 
-    /// Changes with each ``replaceAuthority(in:)``. It is not a ``SharedPlace``.
-    private static let generationKey = "authority-generation"
-
     /// Makes all nodes discard the CA for private names. Their proxies restart and agree on a new one.
     static func replaceAuthority(in store: any StorePort) async throws {
         var random = RandomSource.system
-        try await store.write([StoreChange(StoreBucket.proxy, generationKey, Array(random.bytes(16).hexadecimal.utf8))])
+        try await store.write([Tables.proxyGeneration.put(random.bytes(16).hexadecimal, at: .only)])
     }
 
     /// - Returns: whether this node had a CA of an earlier generation.
     private func discardReplacedAuthority() throws -> Bool {
-        guard let value = store.value(StoreBucket.proxy, Self.generationKey)?.value else { return false }
-        let newest = String(decoding: value, as: UTF8.self)
-        guard newest != generation else { return false }
+        guard let newest = store.get(.only, from: Tables.proxyGeneration), newest != generation else { return false }
         let wasDiscarded = try storage.discardAuthority(before: newest)
         generation = newest
         known = [:]
@@ -151,8 +148,8 @@ actor SharedCertificates {
 
     private func readShared(_ keys: [GossipKey]) -> [SharedPlace: Int64] {
         var shared: [SharedPlace: Int64] = [:]
-        for entry in store.entries(StoreBucket.proxy) {
-            guard let place = SharedPlace(entry.key.key) else { continue }
+        for entry in store.entries(in: Tables.proxyFiles) {
+            guard let place = Tables.proxyFiles.key(of: entry).flatMap(SharedPlace.init) else { continue }
             if known[place]?.stamp != entry.stamp { known[place] = (entry.stamp, files(of: place, keys)?.written) }
             shared[place] = known[place]?.written
         }
@@ -167,41 +164,28 @@ actor SharedCertificates {
 
     /// - Returns: nil where no key fits.
     private func files(of place: SharedPlace, _ keys: [GossipKey]) -> SharedFiles? {
-        guard let value = store.value(StoreBucket.proxy, place.path)?.value else { return nil }
+        guard let value = store.get(place.path, from: Tables.proxyFiles) else { return nil }
         let label = label(of: place)
         return (try? SealedBlock.open(value[...], keys: keys, authenticating: label)).flatMap { SharedFiles($0) }
     }
 
     // MARK: Orders
 
-    /// Whether a node can order certificates, as it reports to the others.
-    enum Ability: String {
-        /// Its proxy is about to run.
-        case soon
-        case now
-    }
-
     /// Lets the other nodes know whether this one can order certificates, and answer for the orders of others.
-    func announce(_ ability: Ability?) async {
-        let (key, value) = (NodeStatusKeys.proxyKey(store.node), ability.map { Array($0.rawValue.utf8) })
-        guard value != store.value(key.bucket, key.key)?.value else { return }
+    func announce(_ readiness: ProxyReadiness?) async {
         // The next pass tries again.
-        _ = try? await store.write([StoreChange(key, value)])
+        try? await store.update(store.node, in: Tables.nodeProxy, to: readiness)
     }
 
     /// The live nodes that can order certificates.
     private func ableNodes() async -> [String] {
-        await nodes().filter { store.value(StoreBucket.nodes, NodeStatusKeys.proxyKey($0).key) != nil }
+        await nodes().filter { store.contains($0, in: Tables.nodeProxy) }
     }
 
     /// The authority may ask any node. When an app is new, their proxies start at the same time, and one that does not accept
     /// connections yet would cost the order.
     private func othersRun() async -> Bool {
-        for node in await nodes() {
-            let value = store.value(StoreBucket.nodes, NodeStatusKeys.proxyKey(node).key)?.value
-            if value == Array(Ability.soon.rawValue.utf8) { return false }
-        }
-        return true
+        await nodes().allSatisfy { store.get($0, from: Tables.nodeProxy) != .starting }
     }
 
     /// How long an order waits for them.

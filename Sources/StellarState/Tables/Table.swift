@@ -1,0 +1,103 @@
+package import StellarStore
+
+/// One kind of replicated record, with typed keys and values. ``Tables`` declares all of them.
+///
+///     let trouble = store.get("node-1", from: Tables.nodeTrouble)
+///     try await store.write([Tables.nodeTrouble.delete("node-1"), Tables.nodeSchedule.put(.cordoned, at: "node-1")])
+///
+/// Reads skip values that cannot be decoded, because any node can write anything.
+package struct Table<Key: TableKey, Value: Sendable>: Sendable {
+    /// A decoded record.
+    package struct Row: Sendable {
+        package let key: Key
+        package let value: Value
+        /// The stored form, which can be sent to another node.
+        package let entry: StoreEntry
+
+        /// When the record was written. Stamps order all writes in the cluster.
+        package var stamp: StoreStamp { entry.stamp }
+        /// The node that wrote the record.
+        package var origin: String { entry.origin }
+    }
+
+    package let layout: TableLayout
+    private let codec: TableCodec<Value>
+
+    /// - Parameters:
+    ///   - contents: A noun for error messages, such as "DNS records".
+    ///   - prefix: Separates tables that share a bucket.
+    init(
+        _ contents: String,
+        bucket: String,
+        prefix: String = "",
+        codec: TableCodec<Value>,
+        owner: TableLayout.Owner = .cluster,
+        restore: TableLayout.Restore = .never
+    ) {
+        layout = TableLayout(contents: contents, bucket: bucket, prefix: prefix, owner: owner, restore: restore) {
+            Key(keyText: $0)?.firstComponent
+        }
+        self.codec = codec
+    }
+
+    // MARK: Writing
+
+    /// A change for ``StorePort/write(_:alongside:)``, which writes to any number of tables in one transaction.
+    ///
+    /// - Parameter value: nil deletes the record.
+    package func put(_ value: Value?, at key: Key) -> StoreChange {
+        assert(Tables.layout(of: storeKey(key))?.prefix == layout.prefix, "add \(layout.contents) to Tables.all")
+        return StoreChange(storeKey(key), value.map(codec.encode))
+    }
+
+    package func delete(_ key: Key) -> StoreChange { put(nil, at: key) }
+
+    // MARK: Decoding
+
+    package func storeKey(_ key: Key) -> StoreKey { StoreKey(layout.bucket, layout.prefix + key.keyText) }
+
+    /// The key of an entry or tombstone; nil if it belongs to another table.
+    package func key(of entry: StoreEntry) -> Key? { layout.keyText(of: entry.key).flatMap(Key.init(keyText:)) }
+
+    /// Decodes an entry; nil if it is a tombstone, is malformed, or belongs to another table.
+    package func row(_ entry: StoreEntry) -> Row? {
+        guard let key = key(of: entry), let value = entry.value.flatMap(codec.decode) else { return nil }
+        return Row(key: key, value: value, entry: entry)
+    }
+}
+
+/// Where a table is stored, and the rules that apply to all of its records.
+package struct TableLayout: Sendable {
+    /// Who the records belong to.
+    enum Owner: Sendable {
+        /// The node named by the first component of the key. `sctl cluster forget` deletes its records.
+        case node
+        /// The cluster. Only the daemon writes these records.
+        case cluster
+        /// API clients, which may also write the records directly through the Datastore service.
+        case clients
+    }
+
+    /// What restoring a backup does to the table.
+    enum Restore: Sendable {
+        case never
+        /// Adds the records that are missing, and keeps the existing ones.
+        case addMissing
+        /// Makes the table equal to the backup.
+        case replace
+    }
+
+    let contents: String
+    package let bucket: String
+    let prefix: String
+    let owner: Owner
+    let restore: Restore
+    /// Parses a key without the prefix and returns its first component.
+    let firstComponent: @Sendable (String) -> String?
+
+    /// The key without the table's prefix; nil if it belongs to another table.
+    func keyText(of key: StoreKey) -> String? {
+        guard key.bucket == bucket, key.key.utf8.starts(with: prefix.utf8) else { return nil }
+        return String(decoding: key.key.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)
+    }
+}

@@ -1,0 +1,41 @@
+package import StellarStore
+
+/// Operations that span all tables.
+extension Tables {
+    static func layout(of key: StoreKey) -> TableLayout? { all.first { $0.keyText(of: key) != nil } }
+
+    /// Describes a bucket that only the daemon may write; nil if clients may write it.
+    package static func reservedContents(of bucket: String) -> String? {
+        if bucket == StoreBucket.store { return "the store's own state" }
+        return all.first { $0.bucket == bucket && $0.owner != .clients }?.contents
+    }
+
+    /// The writes that restore a backup, following each table's ``TableLayout/Restore`` rule.
+    package static func changes(restoring backup: [StoreChange], over present: [StoreEntry]) -> [StoreChange] {
+        func rule(_ key: StoreKey) -> TableLayout.Restore {
+            layout(of: key)?.restore ?? (reservedContents(of: key.bucket) == nil ? .replace : .never)
+        }
+        var held: [StoreKey: [UInt8]] = [:]
+        for entry in present { held[entry.key] = entry.value }
+        let writes = backup.filter { change in
+            switch rule(change.key) {
+            case .never: false
+            case .addMissing: held[change.key] == nil
+            case .replace: held[change.key] != change.value
+            }
+        }
+        let extra = Set(held.keys).subtracting(backup.map(\.key)).filter { rule($0) == .replace }
+        return writes + extra.sorted().map { StoreChange($0, nil) }
+    }
+}
+
+extension StorePort {
+    /// The deletes that remove every record owned by a node.
+    package func deletesOfRecords(ownedBy node: String) -> [StoreChange] {
+        Tables.all.filter { $0.owner == .node }.flatMap { table in
+            entries(table.bucket, prefix: table.prefix)
+                .filter { table.keyText(of: $0.key).flatMap(table.firstComponent) == node }
+                .map { StoreChange($0.key, nil) }
+        }
+    }
+}
