@@ -1,7 +1,7 @@
 import StellarState
 import StellarSystem
 
-/// Pulls each image once, however many slots wait for it.
+/// Pulls each image only once, even if several replicas need it at the same time.
 package final class ImagePuller: Sendable {
     private struct Key: Hashable, Sendable {
         var image: String
@@ -15,9 +15,7 @@ package final class ImagePuller: Sendable {
         self.runtime = runtime
     }
 
-    /// Pulls an image unless this node has it, complete and unpacked.
-    ///
-    /// The first caller pulls; the others wait for it and find the image there.
+    /// Pulls an image unless it is already present and unpacked. Concurrent callers wait for the first one's pull.
     func ensure(
         _ image: String,
         snapshotter: String,

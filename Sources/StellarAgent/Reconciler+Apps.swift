@@ -3,16 +3,15 @@ package import StellarCore
 package import StellarState
 import StellarStorage
 
-/// This node's share of commands.
+/// The operations that commands run on this node.
 extension Reconciler {
     package typealias Progress = SlotWatchers.Progress
 
-    /// Brings this node's slots of an app to what they should be now, and waits for it: what is as it should be is left
-    /// alone, what changed is replaced, what is no longer the app's is removed. A slot that fails keeps no other from being
-    /// done, and is tried again.
+    /// Creates, replaces and removes this node's replicas of an app to match the desired state, and waits for the
+    /// result. A failing replica does not block the others, and is retried later.
     ///
-    /// - Parameter occasion: `requested` starts slots at rest, too.
-    /// - Returns: The slots that do not run, or could not be removed.
+    /// - Parameter occasion: `requested` also starts replicas that have exited permanently.
+    /// - Returns: The replicas that failed to start or could not be removed.
     package func reconcile(_ name: String, _ occasion: Occasion, _ progress: @escaping Progress) async -> [SlotFailure]
     {
         pending.remove(name)
@@ -20,7 +19,7 @@ extension Reconciler {
         let ids = machines.keys.filter { $0.app == name }
         let waiting = inheritors(ids)
         for id in waiting { machines[id]?.waitsForOthers += 1 }
-        // A slot may have got another machine since.
+        // The slot's state machine may have been replaced meanwhile.
         defer { for id in waiting where machines[id]?.waitsForOthers ?? 0 > 0 { machines[id]?.waitsForOthers -= 1 } }
         let request = { (machine: inout SlotMachine, token: SlotMachine.Token) in
             machine.desired == nil ? machine.requestRemoval(token) : machine.request(occasion, token)
@@ -29,8 +28,8 @@ extension Reconciler {
         return waiting.isEmpty ? failures : failures + (await self.request(Array(waiting), progress, request))
     }
 
-    /// The slots that write to folders of slots that go: after a service was renamed, two databases would otherwise have the same
-    /// files open. They start when the others are gone.
+    /// The replicas that must wait because they share host directories with replicas that are being removed. Otherwise,
+    /// renaming a database service would leave two processes writing to the same files.
     private func inheritors(_ ids: [ContainerID]) -> Set<ContainerID> {
         let leaving = ids.compactMap { machines[$0]?.desired == nil ? machines[$0]?.former : nil }
         guard !leaving.isEmpty else { return [] }
@@ -42,21 +41,21 @@ extension Reconciler {
         )
     }
 
-    /// Stops the processes of slots of this node and starts them again.
+    /// Restarts replicas on this node.
     package func restart(_ ids: [ContainerID], _ progress: @escaping Progress) async -> [SlotFailure] {
         await request(ids.filter { machines[$0] != nil }, progress) { machine, token in machine.requestRestart(token) }
     }
 
-    /// A slot gets a new container, whatever it has now.
+    /// Recreates a replica's container, even if it is up to date.
     ///
-    /// - Returns: why it does not run.
+    /// - Returns: The failure if the replica did not start.
     package func replaceContainer(_ id: ContainerID) async throws -> SlotFailure? {
         try await slotJournal.begin([id: .replace])
         journaled([id: .replace])
         return await request([id], { _ in }) { machine, token in machine.request(.requested, token) }.first
     }
 
-    /// Requests something of slots, and waits for the outcomes.
+    /// Sends a request to the state machines of several replicas, and waits for the results.
     package func request(
         _ ids: [ContainerID],
         _ progress: @escaping Progress,
@@ -75,8 +74,8 @@ extension Reconciler {
         return failures
     }
 
-    /// Writes into the journal, in one transaction, all slots of an app that are about to be made because of a record that
-    /// came from elsewhere. Where it cannot, each slot says why.
+    /// Journals all new replicas of an app and allocates their addresses in one transaction. This only saves disk
+    /// writes: if it fails, each replica retries on its own and reports its own error.
     private func beginTogether(_ name: String) async {
         let new = machines.values.filter { $0.id.app == name && $0.isNew }.compactMap(\.desired?.slot)
         guard new.count > 1 else { return }
@@ -92,15 +91,15 @@ extension Reconciler {
         }
     }
 
-    /// Pulls images, each for the slot that stands for it. Nothing but images is changed.
+    /// Pulls the images of the given slots, and changes nothing else.
     ///
-    /// - Throws: `SlotFailure` where an image cannot be had; anything else where this node cannot work.
+    /// - Throws: `SlotFailure` if an image cannot be pulled. Any other error means that this node is not working.
     package func prepare(_ images: [Slot], _ progress: @escaping Progress) async throws {
         let runner = runner
         try await withThrowingTaskGroup { group in
             for slot in images {
                 group.addTask {
-                    // Not the image's fault: another node may do.
+                    // An error here is this node's fault, not the image's, so it is not wrapped in a SlotFailure.
                     if try await runner.hasImage(slot.service) { return }
                     do {
                         try await runner.ensureImage(slot.service) { step in
@@ -115,10 +114,10 @@ extension Reconciler {
         }
     }
 
-    /// This node's subnet is another now: each of its slots that has the network gets a new container, with an address of
-    /// that subnet; what is at rest gets one when it is started. What fails is tried again by the next pass.
+    /// Recreates all networked containers after this node's subnet has changed. Replicas that have exited permanently
+    /// are recreated when they next start, and failures are retried at the next resync.
     ///
-    /// - Throws: where the journal cannot be written; nothing has happened then.
+    /// - Throws: If the journal cannot be written. Nothing has changed in that case.
     package func readdress() async throws {
         let networked = machines.values.filter { !$0.isAtRest && $0.desired?.slot.service.network == true }.map(\.id)
         let operations = Dictionary(

@@ -2,18 +2,19 @@ package import StellarCore
 import StellarState
 import StellarSystem
 
-/// A health check that a slot's machine wants.
+/// A health check scheduled by a ``SlotMachine``.
 package struct PlannedCheck: Sendable {
     package var id: ContainerID
-    /// The machine's number of it.
+    /// Identifies the check, so that the state machine can ignore stale results.
     package var number: Int
     package var check: HealthCheck
     package var address: IPv4Address?
 }
 
-/// Runs health checks. Those of about the same moment run together: to wake the daemon costs more than a check.
+/// Runs health checks. Checks due at about the same time are batched, because waking the daemon costs more than a
+/// check.
 extension Reconciler {
-    /// The shortest interval of an app file. A check is at most half of it early or late.
+    /// Check times are rounded to this step, which is also the shortest interval that an app file allows.
     private static let checkTick = Duration.milliseconds(100)
 
     package func plan(_ check: PlannedCheck, at wanted: ContinuousClock.Instant) {
@@ -28,7 +29,7 @@ extension Reconciler {
     }
 
     private func runChecks(of moment: ContinuousClock.Instant) async {
-        // A slot may have another process since its check was planned.
+        // Skip checks whose process has been replaced since they were scheduled.
         let due = plannedChecks.removeValue(forKey: moment)?.filter { machines[$0.id]?.checks?.number == $0.number }
         await withDiscardingTaskGroup { [probes = runner.probes] group in
             for planned in due ?? [] {

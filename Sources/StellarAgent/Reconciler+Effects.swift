@@ -3,15 +3,15 @@ package import StellarCore
 import StellarState
 import StellarSystem
 
-/// The interpreter of the slots' machines.
+/// Executes the effects that the ``SlotMachine``s return.
 extension Reconciler {
-    /// A step that a machine wants, and the requests that get its progress.
+    /// A step to execute, and the requests that receive its progress.
     private struct Performance {
         var step: SlotStep
         var tokens: [SlotMachine.Token]
     }
 
-    /// Gives a slot's machine an event, and does what it wants.
+    /// Delivers an event to a slot's state machine and executes the resulting effects.
     package func send(_ id: ContainerID, _ event: (inout SlotMachine) -> [SlotEffect]) {
         guard let first = advance(id, event) else { return }
         queue.submit { [weak self] in await self?.perform(first, id) }
@@ -26,7 +26,7 @@ extension Reconciler {
         }
     }
 
-    /// - Returns: The step that the machine wants, if it wants one.
+    /// - Returns: The next step to execute, if any.
     private func advance(_ id: ContainerID, _ event: (inout SlotMachine) -> [SlotEffect]) -> Performance? {
         ensureMachine(id)
         let before = machines[id]?.status
@@ -61,7 +61,7 @@ extension Reconciler {
             case .check(let number, let check, let address, let moment):
                 plan(PlannedCheck(id: id, number: number, check: check, address: address), at: moment)
             case .withdraw:
-                // Its process runs: what stops it does so when it has no requests any more.
+                // Remember the endpoint, so that its requests can be drained before the process is stopped.
                 if machines[id]?.hasProcess == true {
                     machines[id]?.withdrawn = directory.replica(id, on: node.id)
                 }
@@ -93,7 +93,7 @@ extension Reconciler {
         case .processEnded(let reason, .leave(let why)):
             logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "no: \(why)"])
         case .processEnded(let reason, .restart(let moment)):
-            // The clock has gone on since the moment was set: 15.9998 s were 16.
+            // Round up, because some time has passed since the delay was set: 15.9998 s should read as 16 s.
             let tenths = (max(moment - clock.now, .zero) / .milliseconds(100)).rounded(.up)
             let delay = GoDuration.format(.milliseconds(100) * Int(tenths))
             logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "in \(delay)"])
@@ -151,7 +151,7 @@ extension Reconciler {
         return .done
     }
 
-    /// Waits until no proxy has requests under way for a slot that is about to stop.
+    /// Waits until the proxies have finished their requests to a replica that is about to stop.
     private func drain(_ id: ContainerID) async {
         guard let replica = machines[id]?.withdrawn.take() else { return }
         await cluster.drain(id, replica: replica)
@@ -182,7 +182,7 @@ extension Reconciler {
             if case .known(let health) = fact.health { observation.health = health }
         }
         if container?.task?.isAlive == true { observation.check = await runner.healthCheck(slot.service) }
-        // A process that lives was started after everything else was done, unless it is of a start that a crash cut off.
+        // Starting the process is the last step, so the network only needs checking if a crash interrupted the start.
         observation.isAttached = isBegun && container?.task?.isAlive == true
         guard slot.service.network else {
             try await releaseUnusedAddress(slot.id, hasContainer: container != nil)
@@ -193,10 +193,10 @@ extension Reconciler {
         return observation
     }
 
-    /// Releases the address that an earlier form of a slot without the network had.
+    /// Releases an address left over from a revision of the service that had a network.
     ///
-    /// - Parameter hasContainer: the slot has a container, which may be of that form: then it keeps the address. Without
-    ///   one, a crash interrupted its removal, and the namespace that is left would connect the new container.
+    /// - Parameter hasContainer: If true, the container may still use the address, so an attached namespace is kept. If
+    ///   false, the namespace is left over from an interrupted removal and must not be reused.
     private func releaseUnusedAddress(_ id: ContainerID, hasContainer: Bool) async throws {
         guard await addresses.address(of: id.description, node: node.id) != nil else { return }
         if try await runner.network.address(id.description) != nil {
@@ -227,7 +227,7 @@ extension Reconciler {
             try await releaseUnusedAddress(id, hasContainer: !isNew)
         }
         do {
-            // Beside the start, which takes longer.
+            // Look up the health check concurrently with the start, which takes longer.
             async let check = runner.healthCheck(slot.service)
             var running =
                 isNew

@@ -2,13 +2,13 @@ import Logging
 package import StellarCore
 package import StellarState
 
-/// What people read of the work of this node: see ``EventLog``.
+/// Writes the entries of `sctl events`; see ``EventLog``.
 extension Reconciler {
-    /// A slot is in another state.
+    /// Records a change in a replica's state or health.
     package func report(_ id: ContainerID, _ before: SlotStatus, _ after: SlotStatus) {
         if after.state != before.state, let words = words(after) {
             events.add("\(id)", words)
-            // The log has a line with more details where a process ends or does not start.
+            // Exits and failed starts are logged elsewhere, with more detail.
             if [.running, .pulling, .deleting].contains(after.state) {
                 logger.info("replica changed", metadata: ["slot": "\(id)", "state": "\(after.state.rawValue)"])
             }

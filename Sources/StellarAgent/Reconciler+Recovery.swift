@@ -3,11 +3,11 @@ import StellarCore
 import StellarState
 import StellarSystem
 
-/// What an earlier run of the daemon, a crash or a lost disk left on this host.
+/// Cleans up after the previous run of the daemon, a crash or a lost disk.
 extension Reconciler {
-    /// Makes sure that what an earlier run left is known and cleaned up before anything new begins.
+    /// Inspects the host and starts removing leftovers. It runs once, before any new container is created.
     ///
-    /// - Throws: Unavailable while containerd does not answer.
+    /// - Throws: Unavailable if containerd does not respond.
     package func recover() async throws {
         guard !isRecovered else { return }
         try await recoveryTurn.withUncancelledLock(0) { try await self.recoverInTurn() }
@@ -19,20 +19,20 @@ extension Reconciler {
         let observed = try await runner.runtime.containers()
         try await readAddresses(of: observed)
         let (strays, present) = (try await strays(observed), Set(observed.map(\.id)))
-        // A disk that was lost or replaced by an older one knows less than the others do.
+        // The local database may be new or outdated, so wait for the other nodes' records before removing anything.
         if !strays.isEmpty, await awaitsOthers() {
             await sweep(keeping: strays.union(present))
             sweepOnceReceived(strays)
         } else {
             await sweep(keeping: strays.union(present))
-            // One whose process takes its time to end holds up nothing else.
+            // Remove them in the background, because a process can be slow to exit.
             queue.submit { [weak self] in await self?.remove(strays) }
         }
         isRecovered = true
         reconcile(observed)
     }
 
-    /// Whether this node has seen what is on its host, and has the records of the other nodes.
+    /// Whether this node has inspected its host and received the other nodes' records.
     package var knowsApps: Bool {
         get async {
             guard isRecovered, store.hasSynced else { return false }
@@ -40,7 +40,7 @@ extension Reconciler {
         }
     }
 
-    /// Waits until this node has the records of the others, if it has just started.
+    /// Just after startup, waits briefly for the other nodes' records.
     package nonisolated func receiveRecords() async {
         let end = start + Self.commandLimit
         while clock.now < end, await awaitsOthers() {
@@ -62,23 +62,23 @@ extension Reconciler {
         }
     }
 
-    /// What carries our names but belongs to no slot of this node.
+    /// The ids of containers, namespaces, directories and addresses that belong to none of this node's replicas.
     private func strays(_ observed: [ObservedContainer]) async throws -> Set<String> {
         var strays = Set(observed.map(\.id))
         strays.formUnion(try await runner.network.attachedIDs())
         strays.formUnion(try await runner.files.ids())
         strays.formUnion(await addresses.ids(node: node.id))
-        // What a later release wrote about an app is not known here, and its containers may be right.
+        // Keep the containers of apps whose records cannot be decoded: a newer release may have written them.
         let undecodable = book.current.undecodable
         return strays.subtracting(slots.map(\.id.description)).filter { id in
             ContainerID(id).map { undecodable[$0.app] == nil } ?? true
         }
     }
 
-    /// A read can fail for a moment. One that always fails must not keep the node from working.
+    /// Reading an address can fail transiently. Retries are limited so that a permanent failure does not block startup.
     private static let addressTries = 10
 
-    /// Records the addresses that containers have, so that no other container gets them: the disk may be new, or an older copy.
+    /// Reserves the addresses that containers are already using, because the database may be new or outdated.
     package func readAddresses(of observed: [ObservedContainer]) async throws {
         var ids = Set(observed.map(\.id))
         ids.formUnion(try await runner.network.attachedIDs())
@@ -100,18 +100,18 @@ extension Reconciler {
         }
     }
 
-    /// Removes what belongs to no slot, unless it does by now. A removal that fails is tried again.
+    /// Removes the leftovers that are still not assigned to this node. Failed removals are retried.
     private func remove(_ strays: Set<String>) async {
         let ids = strays.sorted()
         let slots = ids.compactMap { ContainerID($0) }.filter { machines[$0]?.desired == nil }
         for id in slots { logger.info("removing what belongs to no app", metadata: ["id": "\(id)"]) }
-        // At once, as each may have a process that takes its grace period to end.
+        // Remove them concurrently, because each process may use its full grace period.
         async let foreign: Void = removeForeign(ids.filter { ContainerID($0) == nil })
         _ = await request(slots, { _ in }, { machine, token in machine.requestRemoval(token) })
         await foreign
     }
 
-    /// Removes what carries our labels under a name that no slot has.
+    /// Removes containers that have Stellar's labels but whose names are not replica ids.
     func removeForeign(_ ids: [String]) async {
         for id in ids {
             logger.info("removing what belongs to no app", metadata: ["id": "\(id)"])
@@ -138,9 +138,9 @@ extension Reconciler {
         }
     }
 
-    /// Removes what is the node's in containerd and belongs to no container. Nothing may be created meanwhile.
+    /// Removes orphaned snapshots and leases from containerd. No container may be created while this runs.
     private func sweep(keeping strays: Set<String>) async {
-        // What cannot be swept now must not keep the node from working.
+        // A failed sweep must not block startup.
         var swept: [String] = []
         do {
             swept += try await runner.runtime.sweep(keeping: strays.union(slots.map(\.id.description)))

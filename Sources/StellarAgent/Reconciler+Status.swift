@@ -29,8 +29,8 @@ extension Reconciler {
         }
     }
 
-    /// Reports it where this node cannot run containers: other nodes take them over. A containerd that restarts is back before the
-    /// second pass.
+    /// Reports that this node cannot run containers, so that its replicas are rescheduled. It takes two failed resyncs
+    /// in a row, so a containerd restart does not trigger it.
     func reportTrouble() async {
         let isReported = store.contains(node.id, in: Tables.nodeTrouble)
         passesInTrouble = problem == nil ? 0 : passesInTrouble + 1
@@ -43,17 +43,15 @@ extension Reconciler {
         await cluster.announce(isUnfit: passesInTrouble > 1 && store.trouble(of: node.id) == nil)
     }
 
-    /// Writes what is not reported yet.
-    ///
-    /// - Returns: What was written.
+    /// Writes the replica statuses that have changed, and returns the new entries.
     func writeStatus() async throws -> [StoreEntry] {
         let changes = statusChanges()
         return changes.isEmpty ? [] : try await store.write(changes, durability: .lazy) { _ in }
     }
 
-    /// Writes what is not reported yet.
+    /// Writes the replica statuses that have changed.
     ///
-    /// - Returns: The facts of all slots of these apps, whenever they were written.
+    /// - Returns: The new entries, plus the current entries of all of this node's replicas of `apps`.
     package func currentStatus(of apps: Set<String>) async throws -> [StoreEntry] {
         let written = try await writeStatus()
         let present = store.entries(in: Tables.replicas, under: node.id).filter { entry in
@@ -62,8 +60,8 @@ extension Reconciler {
         return present + written.filter { !present.contains($0) }
     }
 
-    /// Makes known what this node reported as running before its daemon started, where the process is still there. The first pass
-    /// finds out the rest.
+    /// At startup, registers the replicas that were last reported as running and whose processes still exist, so that
+    /// they get traffic before the first resync.
     package nonisolated func announceKnown() {
         for row in store.rows(in: Tables.replicas, under: node.id) {
             guard let process = Int32(exactly: row.value.pid), process > 0,
@@ -94,12 +92,12 @@ extension Reconciler {
 }
 
 extension SlotPast {
-    /// More than any service restarts. The report comes from the store, which other nodes can write.
+    /// Caps the restart counts, because the report comes from the store, which other nodes can write.
     private static let mostRestarts = 1_000_000_000
 
     /// - Parameters:
-    ///   - time: when it was reported, in seconds since 1970.
-    ///   - process: the last process of the container; nil if it has had no process.
+    ///   - time: When the status was reported, in seconds since 1970.
+    ///   - process: The container's most recent process, if it has had one.
     init(_ fact: ReplicaStatus, at time: Int64, _ process: ObservedTask?) {
         func count(_ reported: Int) -> Int { min(max(reported, 0), Self.mostRestarts) }
         let isNew = fact.isOlder(than: process)
@@ -123,8 +121,8 @@ extension SlotPast {
 }
 
 extension ReplicaStatus {
-    /// Whether a process was started after this was reported: reports are some tenths of a second late, and the daemon may have
-    /// died before.
+    /// Whether the process started after this status was reported. Reports are delayed slightly, so a crash can lose
+    /// the last one.
     func isOlder(than process: ObservedTask?) -> Bool {
         guard let process, [.known(.restarting), .known(.creating), .known(.starting)].contains(state) else {
             return false

@@ -2,9 +2,11 @@ import Logging
 package import StellarCore
 package import StellarState
 
-/// Containers that no app has. What a crash leaves of them goes at the next start, like everything that belongs to no app.
+/// One-off containers that belong to no app. If the daemon crashes, they are removed at its next start.
 extension Reconciler {
-    /// - Parameter pulls: called where the image has to be pulled.
+    /// Pulls the container's image if necessary.
+    ///
+    /// - Parameter pulls: Called before a pull begins.
     package func prepare(temporary slot: Slot, _ pulls: @escaping @Sendable () -> Void) async throws {
         try await recover()
         if try await !runner.hasImage(slot.service) {
@@ -13,7 +15,7 @@ extension Reconciler {
         }
     }
 
-    /// After ``prepare(temporary:_:)``.
+    /// Creates the container and its task. Call ``prepare(temporary:_:)`` first.
     package func make(temporary slot: Slot) async throws {
         let id = slot.id.description
         do {
@@ -26,7 +28,7 @@ extension Reconciler {
         }
     }
 
-    /// Also where the task that made it was cancelled. If it fails, it is tried again until it is done.
+    /// Removes the container, even if the calling task is cancelled. A failed removal is retried in the background.
     package func remove(temporary id: ContainerID) async {
         let isRemoved = await Task { await isForeignRemoved(id.description) }.value
         guard !isRemoved else { return }

@@ -4,23 +4,25 @@ package import StellarState
 import StellarStore
 package import StellarSystem
 
-/// Makes this node run what it should, and nothing else of ours.
+/// The node agent: keeps this node's containers in line with the desired state.
 ///
-/// What should run is in ``LiveAppCache``, wherever the record came from. What runs is what containerd and the kernel say.
-/// Each slot has a ``SlotMachine``, which gets both, decides, and keeps at most one step of a slot under way; the
-/// reconciler interprets the machines' effects. A new record, an exit, a crash of the daemon and a reboot all take the same
-/// path. What is begun is in the journal first, so that the next start finishes or undoes it.
+/// The desired state comes from the app cache, and the observed state from containerd and the kernel. Each replica on
+/// this node (a "slot") has a ``SlotMachine`` that compares the two and decides on the next step, which the reconciler
+/// executes. Deploys, exits, daemon crashes and reboots all take this path. Operations are journaled before they begin,
+/// so the next daemon can finish or undo them.
 package actor Reconciler {
-    /// How often to look whether everything runs, beside containerd's events (the period of the original).
+    /// How often to resync with containerd, in addition to following its events. The original Stellar used the same
+    /// period.
     package static let period = Duration.seconds(15)
-    /// How long after a start this node waits for the other nodes' records before it removes what belongs to no app: gossip
-    /// finds a live node within a second or two, and the store then has all it has. Nothing else waits for it.
+    /// How long to wait after startup for the other nodes' records before removing containers of unknown apps. Syncing
+    /// normally takes a second or two.
     package static let recordsLimit = Duration.seconds(10)
 
-    /// The same for commands: a person waits. Without them a command could bring back what was deleted while this node was down.
+    /// How long a command waits for the other nodes' records after startup. Without them, it could bring back an app
+    /// that was deleted while this node was down. The limit is short because a user is waiting.
     static let commandLimit = Duration.seconds(3)
 
-    /// How many lines of its output a node reports of a process that ended.
+    /// The number of output lines to report for a process that has exited.
     private static let shownLines = 3
 
     package nonisolated let node: Node
@@ -37,29 +39,29 @@ package actor Reconciler {
     package nonisolated let queue = JobQueue()
     let recoveryTurn = KeyedLock<Int>()
     let watchers = SlotWatchers()
-    /// Of the slots that may run on one node at most.
+    /// The leases of replicas with `"availability": "once"`.
     package nonisolated let leases: Leases
     package nonisolated let events: EventLog
-    /// The pulls of slots, which end where their image is no longer wanted.
+    /// Image pulls in progress. A pull is cancelled if its replica no longer needs the image.
     package nonisolated let pulls = CancellableTasks<ContainerID>()
-    /// Signals that a status has changed.
+    /// Yields when a replica's status has changed.
     nonisolated let statusNews: AsyncStream<Void>
     let statusSignal: AsyncStream<Void>.Continuation
 
-    /// Every slot that is this node's, or of which something may be left here.
+    /// The state machines of all replicas that are assigned to this node or still need cleaning up.
     package var machines: [ContainerID: SlotMachine] = [:]
     var plannedChecks: [ContinuousClock.Instant: [PlannedCheck]] = [:]
     private var generation = 0
-    /// The record of each app that the machines know.
+    /// The version of each app that was last applied to the state machines.
     package var applied: [String: AppVersion] = [:]
-    /// Apps whose newest record is still to be brought about here.
+    /// Apps whose latest version still has to be reconciled on this node.
     package var pending: Set<String> = []
-    /// How many commands about each app run here; they bring about its records, and report on it.
+    /// The number of running commands per app. While there are any, they reconcile the app and report the result.
     package var commands: [String: Int] = [:]
     var isRecovered = false
-    /// Why the last pass failed, in words.
+    /// The error of the last resync, if any.
     package private(set) var problem: String?
-    /// How many passes in a row found that this node cannot run containers.
+    /// The number of consecutive resyncs that found this node unable to run containers.
     var passesInTrouble = 0
 
     package init(
@@ -96,7 +98,7 @@ package actor Reconciler {
     package nonisolated func awaitsOthers() async -> Bool { await cluster.awaitsOthers() }
     package nonisolated var now: SlotTime { SlotTime(clock) }
 
-    /// Reads the desired state and the journal. Nothing of the host is touched.
+    /// Loads the desired state and the journal, without changing the host.
     package func load() async throws {
         book.load()
         journaled(try await slotJournal.load())
@@ -104,7 +106,7 @@ package actor Reconciler {
         pending = []
     }
 
-    /// Makes the machine of a slot, where there is none.
+    /// Creates a slot's state machine if it does not exist yet.
     func ensureMachine(_ id: ContainerID) {
         guard machines[id] == nil else { return }
         generation += 1
@@ -114,10 +116,10 @@ package actor Reconciler {
     /// The slots this node should run.
     package var slots: [Slot] { machines.values.compactMap(\.desired?.slot) }
 
-    /// What people see of the slots that are an app's, or were until just now.
+    /// The status of each replica that users should see, including those being removed.
     package var statuses: [ContainerID: SlotStatus] { machines.filter(\.value.isShown).mapValues(\.status) }
 
-    /// The replicas that get no requests, with the reason.
+    /// One line for each unhealthy replica, with the reason.
     package var unhealthy: [String] {
         machines.values.filter { $0.status.health == .unhealthy }.sorted { $0.id < $1.id }.map { machine in
             let reason = machine.status.healthReason
@@ -125,7 +127,7 @@ package actor Reconciler {
         }
     }
 
-    /// Works until cancelled: jobs, the events of containerd, and a pass every ``period``.
+    /// Runs queued jobs, handles containerd events and resyncs every ``period``, until cancelled.
     package func run(events: some AsyncSequence<RuntimeSignal, Never> & Sendable) async {
         let (queue, book, changes, clock) = (queue, book, book.changes(), clock)
         let resync = Controller(
@@ -164,14 +166,14 @@ package actor Reconciler {
     }
 
     private func pass() async {
-        // The other nodes drop what a node reported while it was away for months.
+        // Publish the status again if needed: other nodes drop the records of a node that was offline for months.
         statusSignal.yield()
         await runner.files.removeOldLogs()
         do {
             if isRecovered { reconcile(try await runner.runtime.containers()) } else { try await recover() }
             problem = await runner.files.shortage()
         } catch {
-            // A daemon that stops reports no problem.
+            // Errors caused by shutdown are not problems.
             guard !Task.isCancelled else { return }
             problem = "cannot list the containers: \(Cause(of: error).message)"
             logger.warning("cannot list the containers", metadata: ["error": "\(Cause(of: error).message)"])
@@ -193,9 +195,9 @@ package actor Reconciler {
     }
 }
 
-/// What containerd reports while the daemon runs.
+/// An event from containerd.
 package enum RuntimeSignal: Sendable, Hashable {
     case exited(id: String, status: UInt32)
-    /// Events may have been missed: look at everything.
+    /// Events may have been missed, so all containers must be inspected again.
     case resynchronize
 }

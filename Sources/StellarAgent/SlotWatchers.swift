@@ -2,7 +2,7 @@ package import StellarCore
 package import StellarState
 import Synchronization
 
-/// The callers that wait for the outcome of what they requested of slots.
+/// Delivers progress and results from the state machines to the callers that are waiting for them.
 package final class SlotWatchers: Sendable {
     package typealias Token = SlotMachine.Token
     package typealias Progress = @Sendable (SlotProgress) -> Void
@@ -21,7 +21,7 @@ package final class SlotWatchers: Sendable {
 
     private let state = Mutex(State())
 
-    /// A new request. ``outcome(of:_:)`` has to be called for it, once.
+    /// Registers a request. Call ``outcome(of:_:)`` exactly once for the returned token.
     package func add(_ progress: @escaping Progress) -> Token {
         state.withLock { state in
             state.last += 1
@@ -47,7 +47,7 @@ package final class SlotWatchers: Sendable {
         for continuation in waiting { continuation.resume(returning: failure) }
     }
 
-    /// Waits until a request is done. When the task is cancelled it is done at once, with that as its failure.
+    /// Waits for the request's result. If the task is cancelled, it returns a cancellation failure immediately.
     package func outcome(of token: Token, _ id: ContainerID) async -> SlotFailure? {
         defer { state.withLock { $0.watchers[token] = nil } }
         return await withTaskCancellationHandler {

@@ -1,27 +1,25 @@
 package import StellarCore
 package import StellarState
 
-/// The files of containers on the host.
-///
-/// Every call is safe to repeat.
+/// Manages each container's directory on the host. All methods are idempotent.
 package protocol FilesPort: Sendable {
-    /// Makes the directory with the container's own hosts, hostname and resolv.conf.
+    /// Creates the container's directory with its hosts, hostname and resolv.conf files.
     ///
-    /// - Parameter address: the container's; nil without the network.
+    /// - Parameter address: The container's IP address; nil if it has no network.
     func prepare(_ slot: Slot, address: IPv4Address?) async throws -> SlotFiles
-    /// The files of a slot, whether or not they are there.
+    /// The paths of a container's files, whether or not they exist.
     func files(_ id: ContainerID) -> SlotFiles
     /// Removes the container's directory with its log.
     func remove(_ id: String) async throws
-    /// The ids that have a directory.
+    /// The ids of the containers that have a directory.
     func ids() async throws -> [String]
     /// The last lines of the container's output, oldest first.
     ///
-    /// - Parameter since: milliseconds since 1970: earlier lines are of an earlier process.
+    /// - Parameter since: Skips lines from before this time, in milliseconds since 1970.
     func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String]
-    /// Removes the logs of replicas that have been gone for long.
+    /// Removes the logs of replicas that were deleted long ago.
     func removeOldLogs() async
-    /// Why the disk of the containers has no room left, in words; nil while it has.
+    /// An error message if the containers' disk is full; otherwise nil.
     func shortage() async -> String?
 }
 

@@ -1,12 +1,12 @@
 package import StellarCore
 package import StellarSystem
 
-/// A slot that is to run on no other node, as its node asks all others for it.
+/// A node's request for the exclusive right to run a replica.
 package struct LeaseClaim: Sendable, Hashable {
     package var slot: ContainerID
-    /// For how long who grants it grants it to no other node; zero gives it back.
+    /// The duration of the lease. Zero releases it.
     package var term: Duration
-    /// The node has it already.
+    /// True if this renews a lease that the node already holds.
     package var isHeld = false
 
     package init(slot: ContainerID, term: Duration, isHeld: Bool = false) {
@@ -18,9 +18,10 @@ package struct LeaseClaim: Sendable, Hashable {
 
 /// Asks other nodes for leases.
 package protocol LeasePort: Sendable {
-    /// Asks all other nodes that can be reached.
+    /// Sends the claims to all other reachable nodes.
     ///
-    /// - Parameter sent: By this node's clock, so that a request that was on its way for long undoes no later one.
-    /// - Returns: By node that responded, what it refuses: each slot with the node that has it, empty where it does not know.
+    /// - Parameter sent: The send time on this node's clock, so that a delayed request cannot override a newer one.
+    /// - Returns: The refusals of each node that responded: the replica and its current holder, or "" if the holder is
+    ///   unknown.
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]]
 }

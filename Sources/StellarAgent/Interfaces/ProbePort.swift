@@ -1,20 +1,20 @@
 package import StellarCore
 
-/// Checks whether replicas of this node work. ``HostProbes`` is the real one.
+/// Runs health checks against this node's replicas. The daemon implements it in `HostProbes`.
 package protocol ProbePort: Sendable {
-    /// The check that an image itself has; nil without one.
+    /// The health check that the image declares, if any.
     func check(ofImage reference: String) async throws -> HealthCheck?
-    /// Runs a check once, within its time limit.
+    /// Runs a health check once, within its timeout.
     ///
-    /// - Parameter address: nil where the replica has no network.
+    /// - Parameter address: nil if the replica has no network.
     func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeFinding
 }
 
-/// What a check came to.
+/// The result of one health check.
 package enum ProbeFinding: Sendable, Hashable {
     case healthy
-    /// In the words of the check.
+    /// The check failed with this output.
     case unhealthy(String)
-    /// It could not be run, for a reason that is not the replica's.
+    /// The check could not be run, through no fault of the replica.
     case unknown
 }

@@ -1,13 +1,13 @@
 package import StellarCore
 import StellarSystem
 
-/// The processes of this host.
+/// Inspects and kills processes on this host.
 package protocol ProcessPort: Sendable {
-    /// nil when there is no such process any more.
+    /// Returns nil if the process no longer exists.
     func sample(_ pid: UInt32) -> ProcessSample?
-    /// The process and its descendants, itself first; empty when there is no such process any more.
+    /// The process followed by its descendants; empty if the process no longer exists.
     func tree(_ pid: UInt32) -> [ProcessSample]
-    /// Whether the kernel has killed a process of the container for want of memory, since its present task was made.
+    /// Whether the OOM killer has killed a process in the container since its current task was created.
     func ranOutOfMemory(_ id: ContainerID) -> Bool
     /// Kills all processes of the container, without containerd.
     func kill(_ id: ContainerID)
@@ -19,20 +19,20 @@ extension ProcessPort {
     package func kill(_ id: ContainerID) {}
 }
 
-/// What `/proc/<pid>/stat` says of a process (proc_pid_stat(5)).
+/// A snapshot of a process, from `/proc/<pid>/stat` (proc_pid_stat(5)).
 package struct ProcessSample: Sendable, Hashable {
-    /// R, S, D, Z, T, X, …
+    /// The kernel's state letter: R, S, D, Z, T, X, …
     package var state: Character
     /// User and system time so far, in clock ticks.
     var cpuTicks: UInt64
-    /// How long it is going to sleep on a timer; nil where it does or waits for something else.
+    /// The duration of the timed sleep that the process is in; nil if it is not in one.
     package var sleep: Duration?
-    /// How long it has waited for a CPU so far (`/proc/<pid>/schedstat`, sched-stats.rst of the kernel).
+    /// Total time spent waiting for a CPU (`/proc/<pid>/schedstat`, sched-stats.rst of the kernel).
     package var delay = Duration.zero
 
-    /// Ended, and not waited for yet.
+    /// The process has exited but has not been reaped yet.
     var hasEnded: Bool { state == "Z" || state == "X" }
-    /// Waits for something to happen, as a server does that has started.
+    /// The process is blocked waiting for an event, like an idle server.
     package var isWaiting: Bool { state == "S" }
 
     /// - Parameter stat: The content of the file.

@@ -1,23 +1,23 @@
 package import StellarCore
 package import StellarState
 
-/// What the reconcile driver needs of containerd. ``ContainerdPort`` is the real one; tests fail any call of a fake.
+/// The containerd operations that the agent uses. The daemon implements it in `ContainerdPort`.
 ///
-/// Every call is safe to repeat: what is already so is fine, and what is already gone too.
+/// All methods are idempotent: creating something that exists, or deleting something that does not, succeeds.
 package protocol RuntimePort: Sendable {
-    /// Waits until containerd has finished what an earlier run of this daemon asked of it and did not see the end of.
+    /// Waits until containerd has finished any requests left over from the previous run of the daemon.
     func waitForPendingWork() async throws
-    /// The containers that carry the labels of an app.
+    /// All containers that are labelled as belonging to an app.
     func containers() async throws -> [ObservedContainer]
     func container(_ id: ContainerID) async throws -> ObservedContainer?
 
-    /// The digest that the registry has for an image's name now.
+    /// Asks the registry for the image's current digest.
     func registryDigest(_ reference: String) async throws -> String
-    /// The digest of this node's image of that name; nil without one.
+    /// The digest of the local image with this name, if there is one.
     func localDigest(_ reference: String) async throws -> String?
-    /// The image is here, complete and unpacked.
+    /// Whether the image is fully downloaded and unpacked.
     func hasImage(_ reference: String, snapshotter: String) async throws -> Bool
-    /// Whether an image, which is here, declares volumes.
+    /// Whether a local image declares volumes.
     func declaresVolumes(_ reference: String) async throws -> Bool
     func pull(
         _ reference: String,
@@ -25,22 +25,23 @@ package protocol RuntimePort: Sendable {
         progress: @escaping @Sendable (PullStep) -> Void
     ) async throws
 
-    /// Makes the snapshot and the container.
+    /// Creates the snapshot and the container.
     func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws
-    /// Gives a container the labels of its slot, in place of those that its service had.
+    /// Replaces the container's `old` service labels with the current ones.
     func relabel(_ slot: Slot, replacing old: Labels) async throws
-    /// Makes the task, ready to run, and returns its process id.
+    /// Creates the task without starting it, and returns its process id.
     ///
-    /// - Parameter limits: how much of what it prints is kept.
+    /// - Parameter limits: How much of the task's output to keep.
     func createTask(_ id: ContainerID, log: String, _ limits: LogLimits) async throws -> UInt32
     func startTask(_ id: ContainerID) async throws
-    /// The stop signal, the grace period, SIGKILL; returns when the task is gone, with its exit status if it was known.
+    /// Sends the stop signal, then SIGKILL after the grace period. Returns the exit status, if known, once the task is
+    /// gone.
     func stop(_ id: ContainerID, grace: Duration) async throws -> UInt32?
     /// Removes task, container and snapshot.
     func delete(_ id: String) async throws
-    /// Removes what carries our labels but belongs to no container of `keeping`: snapshots and leases of broken work.
+    /// Removes Stellar's snapshots and containerd leases that belong to none of the containers in `keeping`.
     ///
-    /// - Returns: What was removed, for the log.
+    /// - Returns: Descriptions of the removed objects, for the log.
     func sweep(keeping: Set<String>) async throws -> [String]
 }
 
@@ -48,15 +49,15 @@ extension RuntimePort {
     package func declaresVolumes(_ reference: String) async throws -> Bool { false }
 }
 
-/// A container as containerd has it.
+/// A container as reported by containerd.
 package struct ObservedContainer: Sendable, Hashable {
     package var id: String
     package var task: ObservedTask?
-    /// What it says it was made from.
+    /// The hash of the spec that the container was created from.
     package var specification: SpecificationHash?
-    /// How long its process has to end by itself.
+    /// The stop grace period.
     package var grace: Duration?
-    /// Those of its service; nil where it does not say.
+    /// The service's labels; nil if the container does not record them.
     package var labels: Labels?
 
     package init(
@@ -74,7 +75,7 @@ package struct ObservedContainer: Sendable, Hashable {
     }
 }
 
-/// A container's task as containerd has it.
+/// A container's task as reported by containerd.
 package struct ObservedTask: Sendable, Hashable {
     package enum Status: Sendable, Hashable {
         case created, running, stopped, paused, unknown
@@ -83,7 +84,7 @@ package struct ObservedTask: Sendable, Hashable {
     package var pid: UInt32
     package var status: Status
     package var exitStatus: UInt32
-    /// When its process ended, in seconds since 1970; nil if that is not known.
+    /// When the process exited, in seconds since 1970; nil if unknown.
     package var exitedAt: Int64?
 
     package init(pid: UInt32, status: Status, exitStatus: UInt32, exitedAt: Int64? = nil) {
@@ -93,6 +94,6 @@ package struct ObservedTask: Sendable, Hashable {
         self.exitedAt = exitedAt
     }
 
-    /// A process is there and either works or was paused by someone: nothing for us to start.
+    /// Whether the process exists. A paused process counts as alive, so it is not restarted.
     package var isAlive: Bool { status == .running || status == .paused }
 }

@@ -1,33 +1,35 @@
 package import StellarCore
 package import StellarSystem
 
-/// Which node may run which slot, as one node has granted it: to one at a time.
+/// The leases that one node has granted. It grants each replica to only one node at a time.
 ///
-/// A node runs a slot that must never run twice only while more than half of all nodes have granted it. Two such majorities have a
-/// node in common, and that one does not grant it twice.
+/// A replica with `"availability": "once"` runs only while a majority of nodes grant its lease. Any two majorities
+/// share a node, so two nodes can never hold the same lease.
 package struct LeaseGrants: Sendable, Hashable {
     package struct Grant: Sendable, Hashable {
         package var holder: String
         package var until: MonotonicTime
-        /// When its holder asked for it, by its own clock.
+        /// When the holder sent the request, on the holder's clock.
         package var sent: MonotonicTime
     }
 
-    /// More than all slots of a large cluster; a grant is some hundred bytes.
+    /// Limits memory use. A grant takes a few hundred bytes, and even a large cluster has fewer replicas.
     package static let maximum = 20_000
-    /// No longer than a node may be gone before others run its replicas.
+    /// Equals the longest time that a node may be down before its replicas are rescheduled.
     private static let longestTerm = Duration.seconds(86_400)
 
     package private(set) var grants: [ContainerID: Grant] = [:]
-    /// Nothing is known of what it granted before.
+    /// When this record began. Grants made before then are unknown.
     private var memory: MonotonicTime
 
     package init(since memory: MonotonicTime) {
         self.memory = memory
     }
 
-    /// - Parameter sent: when the node asked, by its own clock.
-    /// - Returns: What is refused: each slot with the node that has it, empty where that is not known.
+    /// Grants, renews or releases leases for a node.
+    ///
+    /// - Parameter sent: When the node sent the request, on its own clock.
+    /// - Returns: The refused replicas, each with its current holder, or "" if the holder is unknown.
     mutating func claim(
         _ claims: [LeaseClaim],
         by node: String,
@@ -46,7 +48,7 @@ package struct LeaseGrants: Sendable, Hashable {
                 refused[claim.slot] = ""
             } else {
                 let until = now + min(claim.term, Self.longestTerm)
-                // A late request must not shorten what a later one got.
+                // A delayed request must not shorten the lease from a newer one.
                 if let grant, sent < grant.sent, until <= grant.until { continue }
                 grants[claim.slot] = Grant(holder: node, until: until, sent: sent)
             }
@@ -54,14 +56,15 @@ package struct LeaseGrants: Sendable, Hashable {
         return refused
     }
 
-    /// Whether this node may have granted the slot to another one before it forgot everything.
+    /// Whether a lease that this node granted before it lost its records could still be valid.
     private func isForgetful(_ claim: LeaseClaim, _ now: MonotonicTime) -> Bool {
         !claim.isHeld && now - memory < claim.term
     }
 }
 
 extension LeaseGrants {
-    /// A line for the start of the memory, and one for each grant: `shop.db.0 81234000000 51234000000 ctr-01`.
+    /// The file format: a line with ``memory``, then one line per grant, such as `shop.db.0 81234000000 51234000000
+    /// ctr-01`.
     package var text: String {
         let lines = grants.sorted { $0.key < $1.key }.map { id, grant in
             "\(id) \(grant.until.nanoseconds) \(grant.sent.nanoseconds) \(grant.holder)"
@@ -69,7 +72,7 @@ extension LeaseGrants {
         return (["\(memory.nanoseconds)"] + lines).map { $0 + "\n" }.joined()
     }
 
-    /// nil for what is no such text.
+    /// Parses ``text``; returns nil if it is malformed.
     package init?(text: String) {
         let lines = text.split(separator: "\n")
         guard let memory = lines.first.flatMap({ Int64($0) }) else { return nil }

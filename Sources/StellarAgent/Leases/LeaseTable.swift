@@ -2,17 +2,17 @@ package import StellarCore
 package import StellarSystem
 import Synchronization
 
-/// What this node has granted, for all who ask it: the other nodes and itself.
+/// Thread-safe storage for the leases that this node has granted, to itself and to other nodes.
 ///
-/// It is kept where it survives the daemon, and not the machine: its times are those of the machine's run.
+/// The grants survive a daemon restart but not a reboot, because their times are relative to boot.
 package final class LeaseTable: Sendable {
     private let grants: Mutex<LeaseGrants>
     private let clock: HostClock
     private let save: @Sendable (LeaseGrants) -> Void
 
     /// - Parameters:
-    ///   - grants: What an earlier daemon left. Without it, this machine has granted nothing since it started.
-    ///   - save: keeps them for the next daemon.
+    ///   - grants: The grants saved by the previous daemon; nil if there were none since boot.
+    ///   - save: Persists the grants for the next daemon.
     package init(
         _ grants: LeaseGrants? = nil,
         clock: HostClock = .system,
@@ -23,18 +23,18 @@ package final class LeaseTable: Sendable {
         self.save = save
     }
 
-    /// - Returns: What is refused: see ``LeaseGrants/claim(_:by:sent:now:)``.
+    /// - Returns: The refused replicas; see ``LeaseGrants/claim(_:by:sent:now:)``.
     package func claim(_ claims: [LeaseClaim], by node: String, sent: MonotonicTime) -> [ContainerID: String] {
         grants.withLock { grants in
             let before = grants
             let refused = grants.claim(claims, by: node, sent: sent, now: clock.monotonic)
-            // Before anyone relies on it.
+            // Save before responding, so that a crash cannot lose a grant that a node relies on.
             if grants != before { save(grants) }
             return refused
         }
     }
 
-    /// Until when a node has a slot.
+    /// When the node's lease on the replica expires; nil if it has none.
     package func grant(of slot: ContainerID, to node: String) -> MonotonicTime? {
         grants.withLock { $0.grants[slot].flatMap { $0.holder == node ? $0.until : nil } }
     }

@@ -1,10 +1,10 @@
 import StellarCore
 
-/// What all nodes said to claims of one node.
+/// The responses of all nodes to one node's lease claims.
 struct LeaseVote: Sendable {
-    /// All nodes of the cluster, also those that are gone.
+    /// All nodes of the cluster, including those that are down.
     var nodes: Set<String>
-    /// By node that responded, what it refuses.
+    /// The refusals of each node that responded.
     var responses: [String: [ContainerID: String]]
 
     private var present: Int { responses.keys.count { nodes.contains($0) } }
@@ -12,13 +12,13 @@ struct LeaseVote: Sendable {
     /// Whether more than half of all nodes responded.
     var isQuorate: Bool { present * 2 > nodes.count }
 
-    /// Whether more than half of all nodes grant it, and none has it itself.
+    /// Whether a majority granted the lease, and no node reports that it runs the replica itself.
     func isGranted(_ slot: ContainerID) -> Bool {
         guard !responses.contains(where: { $0.value[slot] == $0.key }) else { return false }
         return responses.count { nodes.contains($0.key) && $0.value[slot] == nil } * 2 > nodes.count
     }
 
-    /// Why it is not granted, in words.
+    /// Explains to the user why the lease was not granted.
     func objection(to slot: ContainerID) -> String {
         let rule = "it runs on one node at most (availability: once)"
         guard isQuorate else {

@@ -3,19 +3,19 @@ package import StellarCore
 import StellarState
 package import StellarSystem
 
-/// The leases of this node: a slot that must never run twice runs here only with one.
+/// Acquires and renews the leases that this node needs for replicas with `"availability": "once"`.
 ///
 ///     0           ½ term                ¾ term          term
-///     confirmed ─ its process stops ─── is killed ───── others may run it
+///     confirmed ─ the process stops ─── is killed ───── other nodes may run it
 ///
-/// All nodes are asked again before a sixth of the term is over. The distances are for requests under way, a slow stop, and clocks
-/// that go at different speeds.
+/// A lease is renewed after a sixth of its term. The margins allow for requests in flight, slow shutdowns and clock
+/// drift.
 package actor Leases {
     private struct Lease {
         var term: Duration
-        /// When the last request was sent that more than half of all nodes granted.
+        /// When the last request that a majority granted was sent.
         var confirmed: MonotonicTime
-        /// The term of the next request: the service may have changed.
+        /// The term for the next renewal. It differs from `term` after the service has changed.
         var wanted: Duration
 
         init(term: Duration, confirmed: MonotonicTime) {
@@ -23,15 +23,15 @@ package actor Leases {
         }
     }
 
-    /// A slot whose lease is over.
+    /// A lease that could not be renewed in time.
     package struct Loss: Sendable {
         package var slot: ContainerID
-        /// When its process has to be gone.
+        /// The time by which the replica's process must be gone.
         var deadline: ContinuousClock.Instant
     }
 
     private static let period = Duration.seconds(1)
-    /// How long a slot waits for another node to give it back. A pass tries again.
+    /// How long to wait for another node to release a lease. The next resync tries again.
     private static let timeout = Duration.seconds(10)
 
     private let own: String
@@ -43,12 +43,12 @@ package actor Leases {
     private var leases: [ContainerID: Lease] = [:] {
         didSet { if oldValue.isEmpty { scheduleRenewal() } }
     }
-    /// Slots that wait for a lease, and so have no process.
+    /// Replicas that are waiting for a lease, and therefore have no process.
     package private(set) var waiting: Set<ContainerID> = []
 
     /// - Parameters:
     ///   - own: The name of this node.
-    ///   - nodes: All nodes of the cluster, also those that are gone.
+    ///   - nodes: All nodes of the cluster, including those that are down.
     package init(
         own: String,
         book: LeaseTable,
@@ -65,9 +65,9 @@ package actor Leases {
         renewals = Controller(failure: "cannot renew leases", clock: clock, logger: logger)
     }
 
-    /// Returns when this node may run a slot.
+    /// Waits until this node holds the lease on a replica.
     ///
-    /// - Throws: Unavailable where it may not.
+    /// - Throws: Unavailable if the lease cannot be acquired.
     func acquire(_ slot: ContainerID, term: Duration) async throws {
         leases[slot]?.wanted = term
         if let lease = leases[slot], clock.monotonic - lease.confirmed < lease.term / 2 { return }
@@ -77,15 +77,15 @@ package actor Leases {
         while true {
             let sent = clock.monotonic
             let vote = await ask([LeaseClaim(slot: slot, term: term)])
-            // A process that was stopped in between has a lease that is over.
+            // If the daemon was paused during the vote, the lease may already be too old to use.
             if vote.isGranted(slot), clock.monotonic - sent < term / 2 {
                 leases[slot] = Lease(term: term, confirmed: sent)
                 return
             }
-            // Others may have more luck.
+            // Release the partial grants, so that a competing node can get a majority.
             _ = await ask([LeaseClaim(slot: slot, term: .zero)])
             guard vote.isQuorate, clock.now < end else { throw Cause(.unavailable, vote.objection(to: slot)) }
-            // Two nodes that want it at the same moment do not ask again at the same moment.
+            // Stagger the retries, so that competing nodes do not collide again.
             let rank = vote.nodes.sorted().firstIndex(of: own) ?? 0
             try await clock.sleep(for: .milliseconds(200 + 50 * (rank % 16)))
         }
@@ -93,46 +93,46 @@ package actor Leases {
 
     package func has(_ slot: ContainerID) -> Bool { leases[slot] != nil }
 
-    /// The last check before a slot's process starts: what came before may have taken long.
+    /// Checks that the lease is still valid just before the process starts, because the preceding steps can be slow.
     ///
-    /// - Throws: Unavailable where its lease is over.
+    /// - Throws: Unavailable if the lease has expired.
     package func check(_ slot: ContainerID) throws {
         guard let lease = leases[slot], clock.monotonic - lease.confirmed < lease.term / 2 else {
             throw Cause(.unavailable, "\(slot) may run on one node only, and its lease ended before it started")
         }
     }
 
-    /// A slot runs, perhaps since before the daemon started.
+    /// Continues the lease of a running replica, which may have been started by the previous daemon.
     package func resume(_ slot: ContainerID, term: Duration) {
         leases[slot]?.wanted = term
         guard leases[slot] == nil else { return }
         hold(slot, until: book.grant(of: slot, to: own) ?? clock.monotonic, term: term)
     }
 
-    /// Keeps what is left of a lease, at most for this term.
+    /// Keeps the remainder of a lease, capped at `term`.
     ///
-    /// The next request may shorten the grants of other nodes without a response. So this node relies on no more from now on, also
-    /// after a restart.
+    /// The next request may shorten the other nodes' grants even if their responses are lost. This node must therefore
+    /// rely only on the shorter term from now on, also after a restart.
     private func hold(_ slot: ContainerID, until: MonotonicTime, term: Duration) {
         let now = clock.monotonic
         var rest = until - now
         if rest > term {
-            // The next request is due at once.
+            // Make the renewal due immediately.
             rest = term * 4 / 5
             _ = book.claim([LeaseClaim(slot: slot, term: rest, isHeld: true)], by: own, sent: now)
         }
         leases[slot] = Lease(term: term, confirmed: now + (rest - term))
     }
 
-    /// Nothing of a slot is here any more.
+    /// Releases the lease after the replica has been removed from this node.
     package func release(_ slot: ContainerID) async {
         guard leases.removeValue(forKey: slot) != nil else { return }
         _ = await ask([LeaseClaim(slot: slot, term: .zero)])
     }
 
-    /// Keeps the leases until cancelled.
+    /// Renews the leases until cancelled.
     ///
-    /// - Parameter lost: ends the process of a slot.
+    /// - Parameter lost: Called for each expired lease. It must stop the replica.
     package func run(lost: @escaping @Sendable (Loss) async -> Void) async {
         await renewals.run(waitsFirst: true) {
             for loss in await renew() { await lost(loss) }
@@ -164,7 +164,7 @@ package actor Leases {
                 leases[slot]?.term = lease.wanted
             } else if clock.monotonic - lease.confirmed >= lease.term / 2 {
                 leases[slot] = nil
-                // Read before the rest is: a pause between the two must not make the deadline later.
+                // Read `now` first, so that a pause between the two clock reads cannot move the deadline later.
                 let now = clock.now
                 let rest = lease.term * 3 / 4 - (clock.monotonic - lease.confirmed)
                 lost.append(Loss(slot: slot, deadline: now + max(rest, .zero)))
@@ -173,7 +173,7 @@ package actor Leases {
         return lost
     }
 
-    /// Answers another node.
+    /// Handles another node's lease request and returns the refusals.
     package func grant(_ claims: [LeaseClaim], to node: String, sent: MonotonicTime) -> [ContainerID: String] {
         book.claim(claims, by: node, sent: sent)
     }
@@ -182,7 +182,8 @@ package actor Leases {
         let sent = clock.monotonic
         var vote = LeaseVote(nodes: nodes().union([own]), responses: await others.claim(claims, sent: sent))
         vote.responses[own] = [:]
-        // After a restart of the daemon its own grant counts as that of most nodes. So it only grants itself what they grant.
+        // After a daemon restart, this node's own grant stands in for the majority's. So record only what the majority
+        // granted.
         let agreed = claims.filter { $0.term <= .zero || vote.isGranted($0.slot) }
         vote.responses[own] = book.claim(agreed, by: own, sent: sent)
         return vote

@@ -3,12 +3,12 @@ package import StellarCore
 package import StellarState
 package import StellarSystem
 
-/// Slots that may run on one node at most.
+/// Leases for replicas that may run on at most one node.
 extension Reconciler {
-    /// Returns when a slot may run here, or goes on here.
+    /// Waits until the replica may start or keep running on this node.
     package func claim(_ slot: Slot, isRunning: Bool) async throws {
         guard slot.service.runsOnce else {
-            // An earlier version may have needed one.
+            // An earlier revision may have needed a lease.
             if await leases.has(slot.id), book.current.serviceThatRunsOnce(slot.id) == nil {
                 await leases.release(slot.id)
             }
@@ -19,7 +19,8 @@ extension Reconciler {
         try await leases.acquire(slot.id, term: term)
     }
 
-    /// The last check before a process starts. The steps before it may have taken long, and the app may have changed meanwhile.
+    /// The last lease check before a process starts. The preceding steps can be slow, and the app may have changed
+    /// meanwhile.
     nonisolated func permit(_ slot: Slot) async throws {
         if slot.service.runsOnce {
             try await leases.check(slot.id)
@@ -28,10 +29,10 @@ extension Reconciler {
         }
     }
 
-    /// Answers another node that asks for slots. One whose process is still here is not free, whatever the rules were when it was
-    /// started.
+    /// Handles another node's lease request. A replica that still has a process here is refused, even if it started
+    /// without a lease.
     ///
-    /// - Returns: what is refused; see ``LeaseGrants/claim(_:by:sent:now:)``.
+    /// - Returns: The refused replicas; see ``LeaseGrants/claim(_:by:sent:now:)``.
     package func grant(_ claims: [LeaseClaim], to other: String, sent: MonotonicTime) async -> [ContainerID: String] {
         let waiting = await leases.waiting
         let taken = claims.filter { claim in
@@ -43,7 +44,7 @@ extension Reconciler {
         return refused
     }
 
-    /// Another node may run the slot soon. Its process ends, without waiting for anything.
+    /// Stops a replica immediately, without draining, because another node may soon start it.
     func leaseLost(_ loss: Leases.Loss) {
         let id = loss.slot
         guard machines[id] != nil else { return }
@@ -51,7 +52,8 @@ extension Reconciler {
             "most nodes cannot be reached: a replica that may run once stops here",
             metadata: ["slot": "\(id)"]
         )
-        // One that is being removed needs the kill, too: its drain and its grace can be longer than the lease.
+        // The kill below also applies to a replica that is being removed, whose drain and grace period can outlast the
+        // lease.
         if machines[id]?.desired != nil { send(id) { $0.requestStop(because: "most nodes could not be reached") } }
         machines[id]?.withdrawn = nil
         queue.submit { [weak self, runner, leases, clock] in
@@ -64,7 +66,7 @@ extension Reconciler {
 }
 
 extension AppCache {
-    /// The form of a replica; nil if it may run twice.
+    /// The replica's service if it has `"availability": "once"`; otherwise nil.
     package func serviceThatRunsOnce(_ id: ContainerID) -> Service? {
         apps[id.app]?.placed.service(of: id).flatMap { $0.runsOnce ? $0 : nil }
     }

@@ -1,90 +1,90 @@
 package import StellarCore
 package import StellarState
 
-/// What a ``SlotMachine`` wants done, in order.
+/// An action that a ``SlotMachine`` asks the reconciler to take. Effects are executed in order.
 package enum SlotEffect: Sendable, Hashable {
-    /// Run a step, and give the machine its result. Only one is under way; its progress goes to the requests named.
+    /// Execute a step and pass its result to the state machine. Progress goes to the listed requests.
     case perform(SlotStep, [SlotMachine.Token])
-    /// End the pull under way; its step fails.
+    /// Cancel the running image pull, which makes its step fail.
     case endPull
-    /// Answer for the slot's names with this address; since when in seconds since 1970. The service's name has it only while it is
-    /// to get requests (``SlotStatus/isServing``).
+    /// Register the replica in DNS with this address and start time (seconds since 1970). The service's name resolves
+    /// to it only while ``SlotStatus/isServing`` is true.
     case publish(Slot, IPv4Address, since: Int64)
-    /// Its process gets requests from now on, or gets none.
+    /// Start or stop sending requests to the replica.
     case serve(Bool)
-    /// Do not answer for its names any more.
+    /// Remove the replica from DNS and the proxies.
     case withdraw
-    /// Check its process at this moment, and give the machine ``SlotMachine/checked(_:_:now:)``.
+    /// Run a health check at this time, then call ``SlotMachine/checked(_:_:now:)``.
     case check(Int, HealthCheck, IPv4Address?, at: ContinuousClock.Instant)
-    /// Give the machine ``SlotMachine/timerFired(_:now:)`` at this moment.
+    /// Call ``SlotMachine/timerFired(_:now:)`` at this time.
     case startTimer(Int, at: ContinuousClock.Instant)
-    /// Give the machine ``SlotMachine/processEnded(pid:_:now:)`` unless the process lives: news may be of an earlier one.
+    /// Call ``SlotMachine/processEnded(pid:_:now:)`` unless the process is alive. An exit event may be about an earlier
+    /// process.
     case probe(pid: UInt32, SlotEnding)
     case report([SlotMachine.Token], SlotProgress)
-    /// The requests are done; nil is success, also where a newer record made them pointless.
+    /// Complete these requests. nil means that they succeeded or were superseded by a newer revision.
     case resolve([SlotMachine.Token], SlotFailure?)
     case log(SlotLog)
-    /// Nothing of the slot is left here.
+    /// Discard the state machine, because the replica has been fully removed.
     case forget
 }
 
-/// A step that takes time. Each is safe to repeat.
+/// An asynchronous operation on the host. All steps are idempotent.
 package enum SlotStep: Sendable, Hashable {
-    /// Look at container, network namespace and address.
+    /// Inspect the container, its network namespace and its address.
     case observe(Slot, isBegun: Bool)
     case checkImage(Service)
     case pull(Service)
-    /// Write into the journal what is about to be done.
+    /// Record an operation in the journal before starting it.
     case begin(SlotOperation)
-    /// Take it out of the journal.
+    /// Remove the operation from the journal.
     case finish
     case stop(grace: Duration)
-    /// Remove task, container, namespace and files; the address stays the slot's.
+    /// Remove the task, container, namespace and files, but keep the address reserved.
     case tearDown(grace: Duration)
-    /// The same, and release the address.
-    /// Without a grace period, the container's own counts.
+    /// Like `tearDown`, but also release the address. nil uses the grace period stored in the container.
     case remove(grace: Duration?)
-    /// Start a process: in a new container, or in the one that is there.
+    /// Start the process, in a new container if `isNew` is set.
     case start(Slot, isNew: Bool)
 }
 
-/// What a step came to.
+/// The result of a ``SlotStep``.
 enum SlotStepResult: Sendable, Hashable {
     case done
     case observed(SlotObservation)
     case image(isPresent: Bool)
     case started(SlotRunner.Running)
-    /// The process was started and ended before it counted as running.
+    /// The process exited during its startup check.
     case ended(SlotFailure, SlotEnding)
     case failed(SlotFailure)
-    /// The daemon stops: what is begun is left to the next start.
+    /// The daemon is shutting down. The next daemon finishes the operation.
     case stopping(SlotFailure)
 }
 
-/// A slot as containerd and the network have it.
+/// The observed state of a replica's container and network.
 struct SlotObservation: Sendable, Hashable {
     var container: ObservedContainer?
-    /// Of a container that was being made: its namespace is there and connected.
+    /// Whether the network namespace exists and is connected. Only checked after an interrupted create.
     var isAttached = false
-    /// Where it has the network: the address that it has on this node's subnet.
+    /// The address allocated to the replica, if it has a network.
     var address: IPv4Address?
-    /// Since when its process runs, in seconds since 1970, as this node reported it before; nil if that is not known.
+    /// The start time that this node last reported for the process, in seconds since 1970.
     var startedAt: Int64?
-    /// The restarts that it reported of this process; see ``RestartTracker``.
+    /// The restart counts that this node last reported; see ``RestartTracker``.
     var restarts = 0
     var restartsInARow = 0
-    /// How to check its process, where it runs; nil for no checks.
+    /// The health check for the running process, if any.
     var check: HealthCheck?
-    /// What this node reported of the process's health before.
+    /// The health that this node last reported for the process.
     var health: Health?
 }
 
-/// What the log should say of a slot.
+/// A log message about a replica.
 package enum SlotLog: Sendable, Hashable {
     case processEnded(String, RestartTracker<ContinuousClock.Instant>.Decision)
-    /// With the reason, where it is unhealthy.
+    /// The string is the reason if the replica is unhealthy.
     case healthChanged(Health, String)
-    /// No request waits for it.
+    /// A start failed, and there is no waiting request to report it to.
     case didNotRun(SlotFailure)
     case notRemoved(SlotFailure)
     case notUndone(SlotFailure)

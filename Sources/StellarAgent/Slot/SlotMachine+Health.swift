@@ -1,25 +1,25 @@
 import StellarCore
 import StellarState
 
-/// Whether the process of the slot works. ``HealthTracker`` has the rules.
+/// Health checking. ``HealthTracker`` decides when a replica counts as healthy or unhealthy.
 extension SlotMachine {
-    /// The checks of one process.
+    /// The health check state of one process.
     struct Checks: Sendable {
         var pid: UInt32
         var tracker: HealthTracker<Instant>
-        /// The check that is planned or under way.
+        /// Identifies the check that is scheduled or running.
         var number: Int
-        /// The restart that follows if it stays unhealthy, with what the restarts will have come to.
+        /// The restart scheduled in case the replica stays unhealthy, and the restart counts that apply after it.
         var restart: (timer: Int, tracker: RestartTracker<Instant>)?
-        /// Why no restart follows, in words.
+        /// Explains why an unhealthy replica is not restarted.
         var note = ""
-        /// What the last check said that was reported.
+        /// The most recently reported check output.
         var output = ""
 
         var reason: String { [output, note].filter { !$0.isEmpty }.joined(separator: "; ") }
     }
 
-    /// Begins to check a process, or goes on with it. What is known of its health holds until a check says otherwise.
+    /// Starts or continues checking a process. Its known health is kept until a check changes it.
     package mutating func check(_ running: SlotRunner.Running, _ now: SlotTime) -> [SlotEffect] {
         guard let check = running.check else {
             endChecks()
@@ -36,14 +36,14 @@ extension SlotMachine {
         return tracker.health == .unhealthy ? first + planRestart(now) : first
     }
 
-    /// Its process is about to go, or has gone.
+    /// Stops checking, because the process has exited or is about to be stopped.
     mutating func endChecks() {
         guard checks != nil else { return }
         checks = nil
         (status.health, status.healthReason) = (nil, "")
     }
 
-    /// A check is over.
+    /// Handles the result of a health check.
     package mutating func checked(_ number: Int, _ finding: ProbeFinding, now: SlotTime) -> [SlotEffect] {
         guard var checks, checks.number == number else { return [] }
         let before = checks.tracker.health
@@ -58,7 +58,8 @@ extension SlotMachine {
         checks.number = newTimer()
         let health = checks.tracker.health
         if health == .healthy { (checks.restart, checks.note) = (nil, "") }
-        // Each output may be another one, and goes to all nodes: after 1, 2, 4, 8 … failures.
+        // The output may differ every time and is replicated to all nodes, so report it only after 1, 2, 4, 8 …
+        // failures.
         let isNews = health != .healthy && !reason.isEmpty && checks.tracker.failures.nonzeroBitCount == 1
         if health != before || isNews {
             checks.output = reason
@@ -73,7 +74,7 @@ extension SlotMachine {
         return health == .unhealthy ? changed + planRestart(now) : changed
     }
 
-    /// It gets some time to recover, which doubles with each restart.
+    /// Schedules the restart of an unhealthy replica. The time that it gets to recover doubles with each restart.
     private mutating func planRestart(_ now: SlotTime) -> [SlotEffect] {
         guard let policy = desired?.slot.service.restart else { return [] }
         var tracker = tracker ?? RestartTracker(policy: policy)
@@ -89,11 +90,11 @@ extension SlotMachine {
         }
     }
 
-    /// It did not recover.
+    /// Restarts a replica that did not recover in time.
     mutating func restartUnhealthy(_ now: SlotTime) -> [SlotEffect] {
         guard let (timer, tracker) = checks?.restart else { return [] }
         guard case .idle(let rest) = state else {
-            // Something else is being done about it, which may end its process.
+            // Another operation is running and may stop the process anyway, so check again shortly.
             return [.startTimer(timer, at: now.instant + Self.firstRetry)]
         }
         self.tracker = tracker

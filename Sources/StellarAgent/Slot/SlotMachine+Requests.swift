@@ -1,9 +1,9 @@
 import StellarCore
 package import StellarState
 
-/// What people, passes, timers and processes set in motion.
+/// The events that drive the state machine: user requests, resyncs, timers and process exits.
 extension SlotMachine {
-    /// Bring the slot to run, from whatever state it is in.
+    /// Requests that the replica runs, whatever its current state.
     package mutating func request(_ occasion: Occasion, _ token: Token? = nil) -> [SlotEffect] {
         let tokens = token.map { [$0] } ?? []
         guard desired != nil else { return resolve(tokens, nil) }
@@ -17,7 +17,7 @@ extension SlotMachine {
         }
     }
 
-    /// Stop the slot's process and start it again.
+    /// Requests a restart of the replica's process.
     mutating func requestRestart(_ token: Token? = nil) -> [SlotEffect] {
         let tokens = token.map { [$0] } ?? []
         guard desired != nil else { return resolve(tokens, nil) }
@@ -31,7 +31,7 @@ extension SlotMachine {
         }
     }
 
-    /// Stop the slot's process, if it has one, and start it again when that is possible.
+    /// Stops the replica's process, if it has one, and starts it again as soon as that is allowed.
     mutating func requestStop(because reason: String) -> [SlotEffect] {
         switch state {
         case .busy: requestRestart()
@@ -40,7 +40,7 @@ extension SlotMachine {
         }
     }
 
-    /// Remove all of a slot that should not be here.
+    /// Requests the removal of a replica that is no longer assigned to this node.
     mutating func requestRemoval(_ token: Token? = nil) -> [SlotEffect] {
         let tokens = token.map { [$0] } ?? []
         guard desired == nil else { return resolve(tokens, nil) }
@@ -61,11 +61,11 @@ extension SlotMachine {
         }
     }
 
-    /// A pass found this container, or none.
+    /// Handles a resync, which found this container or none.
     ///
     /// - Parameters:
-    ///   - ending: how its process ended, where ``needsEnding`` and there is one that did.
-    ///   - past: what is known from before the daemon started.
+    ///   - ending: How the process exited, if it has and ``needsEnding`` is true.
+    ///   - past: The status reported before the daemon started.
     package mutating func passed(
         _ container: ObservedContainer?,
         _ ending: SlotEnding?,
@@ -83,7 +83,7 @@ extension SlotMachine {
             if let task = container?.task, task.isAlive {
                 return rest == .running(pid: task.pid) ? [] : request(.noticed)
             }
-            // An exit whose event did not arrive.
+            // The exit event was lost.
             if case .running(let pid) = rest {
                 return [.probe(pid: pid, ending ?? SlotEnding(status: nil, words: Self.unknownEnding))]
             }
@@ -93,7 +93,7 @@ extension SlotMachine {
             status.endedPID = container.task?.pid ?? 0
             if let past, tracker == nil {
                 (status.restarts, status.restartsInARow) = (past.restarts, past.restartsInARow)
-                // After a reboot there is no task; what is to run always is tried again then.
+                // After a reboot the container has no task. With the restart policy `always`, it then gets another try.
                 if past.isOver, container.task != nil || desired.slot.service.restart.condition != .always {
                     show(past.hasFailed ? .failed : .stopped, past.reason, isOver: true)
                     status.output = past.output
@@ -101,19 +101,19 @@ extension SlotMachine {
                     return []
                 }
                 tracker = past.tracker(desired.slot.service.restart)
-                // After a reboot there is nothing to wait for.
+                // Backoff is not continued after a reboot.
                 if container.task != nil, let effects = goOn(from: past, ending, now) { return effects }
             }
             if isOver(desired.slot, container, ending, now) { return [] }
         }
-        // A crash cut off its start: the restarts before it count.
+        // A crash interrupted the start, so restore the earlier restart counts.
         if journal != nil, rest == .waiting, tracker == nil, let past, past.specification == desired.specification {
             tracker = past.tracker(desired.slot.service.restart)
         }
         return request(.noticed)
     }
 
-    /// Goes on with a wait that an earlier daemon began, or with the end of a process that it did not see.
+    /// Resumes the previous daemon's backoff, or handles an exit that it missed.
     private mutating func goOn(from past: SlotPast, _ ending: SlotEnding?, _ now: SlotTime) -> [SlotEffect]? {
         let (wait, isNonsense) = past.nextTry.subtractingReportingOverflow(now.seconds)
         if !isNonsense, wait > 0, let limit = desired?.slot.service.restart.maxDelay {
@@ -132,7 +132,8 @@ extension SlotMachine {
 
     static let unknownEnding = "and its exit status is not known"
 
-    /// Its process ended before this daemon started, in a way that its policy calls final.
+    /// Whether the process exited before this daemon started and its restart policy forbids a restart. If so, marks it
+    /// as ended.
     private mutating func isOver(
         _ slot: Slot,
         _ container: ObservedContainer,
@@ -155,7 +156,7 @@ extension SlotMachine {
         return true
     }
 
-    /// containerd says that the slot's process ended.
+    /// Handles an exit event from containerd.
     package mutating func exited(_ ending: SlotEnding) -> [SlotEffect] {
         switch state {
         case .idle(.running(let pid)): return [.probe(pid: pid, ending)]
@@ -165,7 +166,7 @@ extension SlotMachine {
             switch step {
             case .observing:
                 if case .running(let pid) = run.rest { return [.probe(pid: pid, ending)] }
-            // It may be the process that is being started: that is known when its pid is.
+            // The event may be about the process being started. Keep it until that process id is known.
             case .starting(let isNew, _): activity.work = .up(run, .starting(isNew: isNew, exit: ending))
             case .finishing(let running, let isAdopted, _):
                 activity.work = .up(run, .finishing(running, isAdopted: isAdopted, exit: ending))
@@ -176,7 +177,7 @@ extension SlotMachine {
         }
     }
 
-    /// The process is gone.
+    /// Handles a confirmed exit.
     mutating func processEnded(pid: UInt32, _ ending: SlotEnding, now: SlotTime) -> [SlotEffect] {
         switch state {
         case .idle(.running(pid)):
@@ -200,7 +201,7 @@ extension SlotMachine {
         case .idle(.backingOff(timer)): return request(.due)
         case .idle(.removalFailed(timer, _)): return requestRemoval()
         case .busy(var activity):
-            // The activity may end where it began, and no other timer follows.
+            // Remember the timer: the activity may return to the same backoff state, and the timer will not fire again.
             guard case .up(let run, _) = activity.work, run.rest == .backingOff(timer: timer) else { return [] }
             activity.next.firedTimer = timer
             state = .busy(activity)
@@ -209,14 +210,14 @@ extension SlotMachine {
         }
     }
 
-    /// What the restart policy says to an end.
+    /// Applies the restart policy to an exit.
     mutating func decide(_ ending: SlotEnding, _ now: SlotTime) -> (Rest, [SlotEffect]) {
         var effects: [SlotEffect] = [.withdraw]
         endChecks()
         guard let policy = desired?.slot.service.restart else { return (.waiting, effects) }
         let reason = "it ended \(ending.words)"
         var tracker = tracker ?? RestartTracker(policy: policy)
-        // An end without a known status counts as a failure.
+        // An unknown exit status counts as a failure.
         let decision = tracker.exited(.init(status: ending.status ?? Self.unknownStatus), at: now.instant)
         self.tracker = tracker
         if status.pid > 0 { status.endedPID = status.pid }
@@ -240,7 +241,7 @@ extension SlotMachine {
 }
 
 extension SlotPast {
-    /// Goes on with what was counted.
+    /// A tracker that continues from the reported restart counts.
     fileprivate func tracker(_ policy: RestartPolicy) -> RestartTracker<ContinuousClock.Instant> {
         RestartTracker(policy: policy, restartsInARow: restartsInARow, restarts: restarts)
     }

@@ -1,7 +1,7 @@
 import StellarCore
 package import StellarState
 
-/// How an activity goes from step to step.
+/// The transitions between the steps of an activity.
 extension SlotMachine {
     // MARK: Beginnings
 
@@ -16,12 +16,12 @@ extension SlotMachine {
         var run = Run(desired: desired, occasion: .requested, rest: rest, journal: journal, isRestart: true)
         run.reason = reason
         let activity = Activity(work: .up(run, .beginningRestart), tokens: tokens)
-        // On the disk before its process is stopped. Where the disk is full, the process that is there goes on.
+        // Write the journal before stopping the process, so that it keeps running if the disk is full.
         if journal == nil { return perform(.begin(.create), .up(run, .beginningRestart), activity) }
         return stop(run, activity)
     }
 
-    /// Stops its process at once; the disk need not know. What follows is a start like any other.
+    /// Stops the process immediately, without a journal entry. A normal start follows.
     package mutating func stop(_ pid: UInt32, because reason: String) -> [SlotEffect] {
         guard let desired else { return [] }
         var run = Run(desired: desired, occasion: .due, rest: .running(pid: pid), journal: journal, isRestart: true)
@@ -29,7 +29,7 @@ extension SlotMachine {
         return stop(run, Activity(work: .up(run, .stopping), tokens: []))
     }
 
-    /// - Parameter delay: How long after an attempt that failed this one begins.
+    /// - Parameter delay: The retry delay that preceded this attempt.
     package mutating func remove(_ tokens: [Token], delay: Duration = .zero) -> [SlotEffect] {
         endChecks()
         let work = Work.removal(.removing(delay: delay))
@@ -39,7 +39,7 @@ extension SlotMachine {
 
     // MARK: Results
 
-    /// The step under way is over.
+    /// Handles the result of the current step.
     mutating func stepped(_ result: SlotStepResult, now: SlotTime) -> [SlotEffect] {
         guard case .busy(let activity) = state else {
             assertionFailure("\(id): a result without a step")
@@ -86,7 +86,7 @@ extension SlotMachine {
         case (.starting(_, let exit), .started(let running)):
             return finish(run, running, isAdopted: false, exit, activity, now)
         case (.starting(_, let exit), .ended(let failure, let ending)):
-            // Its container stays, for its log and its next start.
+            // Keep the container, for its log and for the next start.
             return perform(.finish, .up(run, .finishingEnded(failure, exit ?? ending)), activity)
         case (.finishing(let running, let isAdopted, let exit), .done):
             journal = nil
@@ -116,7 +116,7 @@ extension SlotMachine {
         switch step {
         case .beginningRestart: return end(run.rest, run, activity, failure)
         case .stopping:
-            // The next pass finds out whether it still runs.
+            // The next resync finds out whether the process is still running.
             if run.journal == nil { return perform(.finish, .up(run, .abandoningRestart(failure)), activity) }
             return notUp(failure, run, activity)
         case .abandoningRestart(let first): return notUp(first, run, activity)
@@ -159,7 +159,7 @@ extension SlotMachine {
         perform(.observe(run.desired.slot, isBegun: run.journal == .create), .up(run, .observing), activity)
     }
 
-    /// Plans from what containerd and the host have.
+    /// Chooses the next step from the observed state.
     private mutating func observed(
         _ observation: SlotObservation,
         _ run: Run,
@@ -176,7 +176,7 @@ extension SlotMachine {
         if plan == .restart || plan == .bringUp, run.occasion == .noticed, run.rest.staysDown {
             return end(run.rest, run, activity, nil)
         }
-        // Its address is of another subnet, or another container's by now.
+        // The container's address is outside the current subnet, or now belongs to another container.
         if plan == .adopt || plan == .restart, service.network, observation.address == nil { plan = .replace }
         switch plan {
         case .nothing, .remove: return end(run.rest, run, activity, nil)
@@ -207,7 +207,7 @@ extension SlotMachine {
 
     private mutating func begin(_ run: Run, isNew: Bool, _ activity: Activity) -> [SlotEffect] {
         show(.creating)
-        // What is begun as a replacement is a new container, too.
+        // A journaled replacement already covers creating a new container.
         if journal == .create || (isNew && journal != nil) { return start(run, isNew: isNew, activity) }
         return perform(.begin(.create), .up(run, .beginning(isNew: isNew)), activity)
     }
@@ -259,7 +259,7 @@ extension SlotMachine {
             + [ended].compactMap { $0 }
     }
 
-    /// Any run is a stable one after a day.
+    /// Caps the uptime. Every restart policy treats a process as stable after a day.
     private static let longestAge: Int64 = 86_400
 
     // MARK: Not up
@@ -275,10 +275,10 @@ extension SlotMachine {
     }
 
     private mutating func stop(_ run: Run, _ activity: Activity) -> [SlotEffect] {
-        // A person gives it all its restarts back.
+        // A restart requested by the user resets the restart counts.
         if run.reason == nil { tracker = nil }
         if status.pid > 0 { status.endedPID = status.pid }
-        // Not "running" any more, so that its exit is not treated as a crash.
+        // Leave the running state first, so that the exit is not treated as a crash.
         if let reason = run.reason { show(.restarting, reason) } else { show(.starting) }
         endChecks()
         let grace = run.desired.slot.service.stopGracePeriod
@@ -296,7 +296,7 @@ extension SlotMachine {
         return desired == nil && isIdle ? effects + [.forget] : effects
     }
 
-    /// A removal that failed is tried again soon at first, and then at the pace of the passes.
+    /// The first retry delay after a failed removal. It doubles up to the resync period.
     static let firstRetry = Duration.milliseconds(500)
 
     private mutating func notRemoved(
@@ -319,14 +319,14 @@ extension SlotMachine {
 
     // MARK: Ends
 
-    /// Bringing it up is over, one way or the other; what was requested meanwhile begins.
+    /// Ends a start attempt, successful or not, and begins the requests that were queued meanwhile.
     private mutating func end(
         _ rest: Rest,
         _ run: Run,
         _ activity: Activity,
         _ failure: SlotFailure?
     ) -> [SlotEffect] {
-        // What a newer record says meanwhile is another command's to bring about.
+        // If the spec changed during the attempt, the command that changed it deploys the new one.
         let isCurrent = desired?.specification == run.desired.specification
         if !isCurrent, desired != nil { show(.waiting) }
         state = .idle(isCurrent ? rest : .waiting)
@@ -341,7 +341,7 @@ extension SlotMachine {
         return effects + begin(activity.next, isCurrent ? rest : .waiting)
     }
 
-    /// The daemon stops: what is begun is in the journal, and nothing more is.
+    /// Abandons the activity because the daemon is shutting down. The journal lets the next daemon finish it.
     private mutating func halt(_ failure: SlotFailure, _ activity: Activity) -> [SlotEffect] {
         if desired != nil { show(.failed, failure.reason) }
         state = .idle(.failed)
@@ -382,7 +382,7 @@ extension SlotMachine {
 }
 
 extension SlotMachine.Rest {
-    /// Its process ended, and is not started now: never again, or when its timer fires.
+    /// Whether the process has exited and must not be started now, either permanently or until its backoff ends.
     var staysDown: Bool {
         switch self {
         case .ended, .backingOff: true

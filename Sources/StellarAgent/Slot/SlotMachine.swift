@@ -2,87 +2,86 @@ package import StellarCore
 package import StellarState
 import StellarSystem
 
-/// What this node does about one slot: a pure machine.
+/// A pure state machine that manages one replica (a "slot") on this node.
 ///
-/// Events say what should run, what containerd has, what a step came to, and what people request; effects say what to do
-/// about it (``SlotEffect``). At most one step is under way, so nothing else has to keep two of them apart: what is
-/// requested meanwhile waits in the activity, and begins when that is over. ``Reconciler`` interprets the effects.
+/// Its events are spec changes, observations, step results and user requests. It returns ``SlotEffect``s, which
+/// ``Reconciler`` executes. Only one step runs at a time, and requests that arrive meanwhile are queued, so no locking
+/// is needed.
 ///
 ///     idle(waiting) ──request──▶ observing ─▶ image ─▶ pull ─▶ clear ─▶ journal ─▶ start ─▶ finish ─▶ idle(running)
-///                                    │ it runs as it should                                                 │ exit
+///                                    │ already up to date                                                   │ exit
 ///                                    └──────────────────────────▶ finish ─▶ idle(running)                   ▼
-///     idle(ended) ◀── its policy says so ──────────────────────────────────────────────────────── idle(backingOff)
+///     idle(ended) ◀── the restart policy gives up ───────────────────────────────────────────────── idle(backingOff)
 ///
-/// ``status`` is what people see. It follows the state; no decision depends on it, except on the process that it names.
+/// ``status`` is derived from the state and shown to users. Only its process id is used for decisions.
 package struct SlotMachine: Sendable {
     package typealias Instant = ContinuousClock.Instant
-    /// A request whose caller waits for the outcome.
+    /// Identifies a request whose caller is waiting for the result.
     package typealias Token = Int
 
     package let id: ContainerID
-    /// nil: nothing of the slot should be on this node.
+    /// nil if the replica should not be on this node.
     package private(set) var desired: DesiredSlot?
-    /// What the disk says is begun and not finished.
+    /// The unfinished operation recorded in the journal.
     package var journal: SlotOperation?
     package var state = State.idle(.waiting)
     package var status = SlotStatus() {
         didSet { isShown = true }
     }
-    /// People know of this slot. One that is only cleaned up was never an app's, as far as this daemon knows.
+    /// Whether users see this replica. It is false for leftovers that are only being cleaned up.
     package private(set) var isShown = false
-    /// The service of a slot that is not to be here any more; nil where this daemon never knew it.
+    /// The service of a replica that is being removed; nil if this daemon never knew it.
     package private(set) var former: Service?
     var tracker: RestartTracker<Instant>?
-    /// The checks of its process; nil where nothing checks it, or it does not run.
+    /// The health check state; nil if the replica has no health check or is not running.
     var checks: Checks?
-    /// What had its names until just now, while its process has not been stopped yet.
+    /// The endpoint that was removed from DNS and must be drained before the process is stopped.
     var withdrawn: Replica?
-    /// How many requests wait until others of its app are gone.
+    /// The number of requests waiting for other replicas of the app to be removed first.
     var waitsForOthers = 0
     private var lastTimer: Int
 
-    /// - Parameter generation: Another one for each machine that the same slot has had, so that a timer of an earlier one is
-    ///   not taken for its own.
+    /// - Parameter generation: Must differ for each state machine of the same replica, so that their timer ids do not
+    ///   collide.
     package init(id: ContainerID, generation: Int = 0) {
         self.id = id
         lastTimer = generation << 32
     }
 
-    /// Its process runs, as far as this node knows.
+    /// Whether the replica is believed to have a running process.
     var hasProcess: Bool { status.pid > 0 }
 
-    /// Nothing was ever begun for it here.
+    /// Whether nothing has been done for this replica on this node yet.
     package var isNew: Bool {
         if case .idle(.waiting) = state { journal == nil } else { false }
     }
 
-    /// What a slot is, or is about to become.
     package enum State: Sendable {
         case idle(Rest)
         case busy(Activity)
     }
 
-    /// What a slot is between two activities.
+    /// The state of a replica between activities.
     package enum Rest: Sendable, Hashable {
-        /// Nothing is known of it, or what is there is not what should be.
+        /// The container has not been inspected yet, or is out of date.
         case waiting
         case running(pid: UInt32)
-        /// Its process ended, and is started again when the timer fires.
+        /// The process exited, and restarts when the timer fires.
         case backingOff(timer: Int)
-        /// Its process ended for good: it did its work, or failed as often as it may.
+        /// The process exited permanently: it completed, or used up its restarts.
         case ended
-        /// It could not be brought up. The next pass tries again.
+        /// The replica could not be started. The next resync tries again.
         case failed
-        /// It could not be removed, and is tried again when the timer fires, each time after a longer delay.
+        /// The removal failed, and is retried when the timer fires. The delay grows with each attempt.
         case removalFailed(timer: Int, delay: Duration)
     }
 
-    /// Steps that follow each other, until the slot is idle again.
+    /// A sequence of steps that ends with the replica being idle again.
     package struct Activity: Sendable {
         package var work: Work
-        /// The requests that get the outcome.
+        /// The requests waiting for this activity's result.
         package var tokens: [Token]
-        /// What was requested meanwhile.
+        /// The requests that arrived during this activity.
         package var next = Requests()
     }
 
@@ -91,23 +90,23 @@ package struct SlotMachine: Sendable {
         case removal(RemovalStep)
     }
 
-    /// The step of bringing a slot to run that is under way, with what the steps after it need.
+    /// The current step of starting a replica, with the data that later steps need.
     package enum UpStep: Sendable, Hashable {
-        /// A restart is written down, and then the process is stopped.
+        /// Journaling a restart, before the process is stopped.
         case beginningRestart
         case stopping
         case abandoningRestart(SlotFailure)
         case observing
         case checkingImage(SlotPlan)
         case pulling(SlotPlan)
-        /// What is there of an earlier form goes.
+        /// Removing the outdated or incomplete container.
         case clearing
         case beginning(isNew: Bool)
         case starting(isNew: Bool, exit: SlotEnding?)
         case finishing(SlotRunner.Running, isAdopted: Bool, exit: SlotEnding?)
-        /// Its process ended before it counted as started.
+        /// Clearing the journal after the process exited during its startup check.
         case finishingEnded(SlotFailure, SlotEnding)
-        /// What is half made goes.
+        /// Removing a partly created container.
         case undoing(SlotFailure)
         case finishingUndone(SlotFailure)
     }
@@ -118,26 +117,27 @@ package struct SlotMachine: Sendable {
         case finishing(delay: Duration)
     }
 
-    /// An attempt to bring the slot to run.
+    /// One attempt to start the replica.
     package struct Run: Sendable, Hashable {
-        /// What it was to be when this began; newer records wait for the end of the activity.
+        /// The spec when the attempt began. A newer spec is handled after the activity ends.
         package var desired: DesiredSlot
         package var occasion: Occasion
-        /// What the slot was before.
+        /// The replica's state before the attempt.
         var rest: Rest
-        /// What was begun and not finished when this began.
+        /// The journal entry when the attempt began.
         package var journal: SlotOperation?
-        /// Its process is stopped first, whatever it does.
+        /// Whether the process is stopped first, even if it is healthy.
         var isRestart = false
-        /// Why it is stopped, in words; nil where a person says so.
+        /// Why the process is stopped; nil if a user requested it.
         package var reason: String?
     }
 
-    /// What waits for the end of an activity.
+    /// Requests queued until the current activity ends.
     package struct Requests: Sendable {
-        /// The strongest occasion that was given.
+        /// The highest-priority reason to start the replica.
         package var occasion: Occasion?
-        /// The back-off timer that fired during the activity. Ignored if the activity ends in another state than that back-off.
+        /// The backoff timer that fired during the activity. It is ignored unless the activity returns to that same
+        /// backoff.
         var firedTimer: Int?
         var isRestart = false
         package var tokens: [Token] = []
@@ -146,7 +146,7 @@ package struct SlotMachine: Sendable {
     }
 }
 
-/// A slot, and what its container is to be made from.
+/// A replica and the hash of the spec that its container should be created from.
 package struct DesiredSlot: Sendable, Hashable {
     package var slot: Slot
     package var specification: SpecificationHash
@@ -157,38 +157,38 @@ package struct DesiredSlot: Sendable, Hashable {
     }
 }
 
-/// What this node reported of a slot before its daemon started.
+/// The status that this node reported for a replica before the daemon restarted.
 package struct SlotPast: Sendable, Hashable {
-    /// Its process had ended for good.
+    /// The process had exited permanently.
     package var isOver: Bool
     var hasFailed: Bool
     var restartsInARow: Int
     package var restarts: Int
     package var reason: String
-    /// The last lines that it printed.
+    /// The last lines of the process's output.
     package var output: [String]
-    /// When its process was to start again, in seconds since 1970; 0 if that was not planned.
+    /// When the next restart was due, in seconds since 1970; 0 if none was scheduled.
     package var nextTry: Int64
-    /// How long its process ran that has ended since then; nil if it had ended before, or that is not known.
+    /// How long the process ran, if it exited after the report; otherwise, or if unknown, nil.
     package var run: Duration?
-    /// What it was made from; nil where that is not known.
+    /// The hash of the container's spec, if known.
     package var specification: SpecificationHash?
 }
 
-/// How a process ended.
+/// How a process exited.
 package struct SlotEnding: Sendable, Hashable {
-    /// nil where it is not known.
+    /// The exit status, if known.
     package var status: UInt32?
-    /// `with status 1`
+    /// A phrase for messages, such as `with status 1`.
     package var words: String
-    /// The last lines that it printed.
+    /// The last lines of the process's output.
     package var output: [String] = []
 }
 
-/// The time, as a machine is given it.
+/// The current time, passed to the state machine with each event.
 package struct SlotTime: Sendable {
     var instant: ContinuousClock.Instant
-    /// Seconds since 1970, for people.
+    /// Wall clock time in seconds since 1970, for status reports.
     package var seconds: Int64
 }
 
@@ -201,10 +201,10 @@ extension SlotTime {
 extension SlotMachine {
     var isIdle: Bool { if case .idle = state { true } else { false } }
 
-    /// Its process ended for good.
+    /// Whether the process has exited permanently.
     var isAtRest: Bool { if case .idle(.ended) = state { true } else { false } }
 
-    /// A pass needs to know how the process of its container ended.
+    /// Whether a resync must find out how the container's process exited.
     var needsEnding: Bool {
         switch state {
         case .idle(.waiting), .idle(.running): true
@@ -212,7 +212,7 @@ extension SlotMachine {
         }
     }
 
-    /// A timer that no earlier one can be taken for.
+    /// Returns a unique timer id.
     mutating func newTimer() -> Int {
         lastTimer += 1
         return lastTimer
@@ -223,9 +223,9 @@ extension SlotMachine {
         (status.output, status.nextTry) = ([], 0)
     }
 
-    /// A newer record of its app.
+    /// Sets the desired state after the app has changed.
     ///
-    /// - Parameter desired: nil where the slot is no longer this node's.
+    /// - Parameter new: nil if the replica is no longer assigned to this node.
     package mutating func apply(_ new: DesiredSlot?) -> [SlotEffect] {
         let old = desired
         desired = new
@@ -240,17 +240,17 @@ extension SlotMachine {
             endChecks()
             return endPull
         case (.some(let old), .some(let new)):
-            // A new command gives a slot all its restarts back.
+            // A new command resets the restart counts.
             tracker = RestartTracker(policy: new.slot.service.restart)
             guard old.specification != new.specification else { return [] }
-            // What runs is not what should, until it is replaced.
+            // The running container is out of date until it is replaced.
             show(.waiting)
             if isIdle { state = .idle(.waiting) }
             return endPull
         }
     }
 
-    /// A pull for a form that is not wanted any more ends.
+    /// Cancels the running pull, if any, because it is for an outdated spec.
     private var endPull: [SlotEffect] {
         if case .busy(let activity) = state, case .up(_, .pulling) = activity.work { [.endPull] } else { [] }
     }

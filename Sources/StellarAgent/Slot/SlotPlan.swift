@@ -1,25 +1,25 @@
 package import StellarCore
 package import StellarState
 
-/// What to do about one slot, from its desired state, its observed state and the journal.
+/// The action for one replica, derived from its desired state, its observed state and the journal.
 package enum SlotPlan: Sendable, Hashable {
-    /// It runs as it should.
+    /// The container is running and up to date.
     case adopt
-    /// Nothing of it is there.
+    /// No container exists, so create and start one.
     case bringUp
-    /// Its container is there and whole, without a process that lives.
+    /// The container is complete and up to date, but its process is not running.
     case restart
-    /// What is there may be partial or of an earlier form: remove it, then bring it up.
+    /// The container may be incomplete or outdated, so remove and recreate it.
     case replace
-    /// It should not be.
+    /// The replica does not belong on this node.
     case remove
     case nothing
 
     /// - Parameters:
-    ///   - wanted: What its container is to be made from; nil where it should not run on this node.
-    ///   - observed: Its container, if there is one.
-    ///   - isAttached: Its network namespace is there and connected.
-    ///   - journal: What was begun and not finished.
+    ///   - wanted: The hash of the desired spec; nil if the replica should not run on this node.
+    ///   - observed: The container, if it exists.
+    ///   - isAttached: Whether the network namespace exists and is connected.
+    ///   - journal: The unfinished operation, if any.
     package static func plan(
         wanted: SpecificationHash?,
         observed: ObservedContainer?,
@@ -28,14 +28,15 @@ package enum SlotPlan: Sendable, Hashable {
     ) -> SlotPlan {
         guard let wanted else { return observed == nil && journal == nil && !isAttached ? .nothing : .remove }
         guard let observed else {
-            // A namespace without a container is what a crash in the middle of a create leaves; the steps repeat.
+            // A crash during a create can leave a namespace without a container. The steps are idempotent, so just
+            // repeat them.
             return journal == .replace ? .replace : .bringUp
         }
         guard observed.isMade(from: wanted) else { return .replace }
         let isAlive = observed.task?.isAlive ?? false
         switch journal {
         case .replace?, .delete?: return .replace
-        // A process that lives was started after everything else was done.
+        // Starting the process is the last step, so a live process means that the create completed.
         case .create?: return isAlive && isAttached ? .adopt : .replace
         case nil: return isAlive ? .adopt : .restart
         }
@@ -43,7 +44,6 @@ package enum SlotPlan: Sendable, Hashable {
 }
 
 extension ObservedContainer {
-    /// Whether it is what would be made now. A container that does not say what it was made from (of an earlier release) is
-    /// taken for that: its journal says where it is not.
+    /// Whether the container was created from this spec. A container without a spec hash is assumed to be up to date.
     func isMade(from wanted: SpecificationHash) -> Bool { specification.map { $0 == wanted } ?? true }
 }

@@ -2,13 +2,13 @@ package import StellarCore
 package import StellarState
 package import StellarSystem
 
-/// The steps that bring one slot up or down, each safe to repeat.
+/// The idempotent host operations that start and remove one replica.
 ///
-/// The caller has journaled the slot before it calls, and holds the slot's turn.
+/// The caller must journal the operation first, and must not run two operations on one replica at the same time.
 package struct SlotRunner: Sendable {
     /// Enough to see an error message with its context, and short enough for a terminal.
     static let failureLogLines = 10
-    /// The log writer is a process of its own (the shim): the last lines may arrive this long after the exit.
+    /// Logs are written by a separate process, so the last lines may arrive this long after the exit.
     static let logDelay = Duration.milliseconds(30)
 
     package var runtime: any RuntimePort
@@ -40,20 +40,20 @@ package struct SlotRunner: Sendable {
         self.clock = clock
     }
 
-    /// A slot that runs.
+    /// A replica that has started.
     package struct Running: Sendable, Hashable {
         package var pid: UInt32
         package var address: IPv4Address?
-        /// It had work to do and did it: an exit with status 0 of a service that is not to be restarted then.
+        /// The process has already exited with status 0, and its restart policy does not restart it.
         var isDone = false
-        /// Since when, in seconds since 1970; nil: since now.
+        /// The start time in seconds since 1970; nil means now.
         package var startedAt: Int64?
-        /// Restarts before that, as an earlier daemon counted them.
+        /// The restart counts reported by the previous daemon.
         package var restarts = 0
         var restartsInARow = 0
-        /// How to check it; nil for no checks.
+        /// The replica's health check, if any.
         package var check: HealthCheck?
-        /// What checks have shown of it before this daemon started.
+        /// The health reported by the previous daemon.
         package var health: Health?
     }
 
@@ -61,9 +61,9 @@ package struct SlotRunner: Sendable {
     /// Called just before the process starts. Throws if the replica may no longer start on this node.
     package typealias Permit = @Sendable (Slot) async throws -> Void
 
-    /// From nothing but its image to a process that runs.
+    /// Creates a container from a local image and starts its process.
     ///
-    /// - Parameter address: the one that is reserved for it; nil without the network.
+    /// - Parameter address: The address reserved for the replica; nil if it has no network.
     func bringUp(
         _ slot: Slot,
         _ address: IPv4Address?,
@@ -75,10 +75,10 @@ package struct SlotRunner: Sendable {
         return try await start(slot, pid: pid, address: address, report: report, permit: permit)
     }
 
-    /// A container with its network, and a process that waits before its program.
+    /// Creates the container, its network and its task, but does not start the task.
     ///
-    /// The network is connected while the runtime makes the task (which takes most of the time): the task needs the
-    /// namespace to be there, but nothing in it before it is started.
+    /// Creating the task is the slowest part, so the network is connected concurrently. The task only needs the
+    /// namespace to exist.
     func makeTask(_ slot: Slot, _ address: IPv4Address?) async throws -> (address: IPv4Address?, pid: UInt32) {
         let id = slot.id
         try await sandbox.prepareSandbox(for: slot)
@@ -90,7 +90,7 @@ package struct SlotRunner: Sendable {
         return try await (attached, task)
     }
 
-    /// A container that is there gets a new task; its namespace is made again where a reboot took it.
+    /// Starts a new task in an existing container, and recreates its network namespace if a reboot removed it.
     package func restart(
         _ slot: Slot,
         _ address: IPv4Address?,
@@ -111,7 +111,7 @@ package struct SlotRunner: Sendable {
         try await runtime.hasImage(service.image, snapshotter: service.snapshotter)
     }
 
-    /// How to check a replica: as its service says, or as its image does.
+    /// The service's health check, or else the one that its image declares.
     package func healthCheck(_ service: Service) async -> HealthCheck? {
         if let check = service.healthCheck { return check.probe == .none ? nil : check }
         return try? await probes.check(ofImage: service.image)
@@ -128,9 +128,7 @@ package struct SlotRunner: Sendable {
         _ = try await runtime.stop(id, grace: grace)
     }
 
-    /// Everything of the slot goes, whatever there is of it.
-    ///
-    /// One step that fails does not keep the others from being tried: the first error is thrown at the end.
+    /// Removes the replica's task, container, network namespace and files, in that order. Stops at the first error.
     func tearDown(_ id: String, grace: Duration) async throws {
         var first: (any Error)?
         do {
@@ -139,7 +137,7 @@ package struct SlotRunner: Sendable {
         } catch {
             first = error
         }
-        // While a process may live in the namespace it stays, so that a later try finds both.
+        // Keep the namespace while a process may still be using it, so that a retry finds both.
         if first == nil {
             do {
                 try await network.detach(id)
@@ -192,7 +190,7 @@ package struct SlotRunner: Sendable {
         }
     }
 
-    /// What to say of a process that ended at once.
+    /// Handles a process that exited during its startup check, which is a failure unless it is a job that completed.
     private func exited(_ slot: Slot, _ running: Running, since start: Int64) async throws -> Running {
         let status = try await exitStatus(slot.id)
         if status == 0, slot.service.restart.condition != .always {
@@ -222,11 +220,11 @@ package struct SlotRunner: Sendable {
         return nil
     }
 
-    /// With the interval of the check: about a third of a second.
+    /// About a third of a second at the startup check's sampling interval.
     private static let exitStatusAttempts = 100
 
-    /// How a process ended, in words. That it was short of memory is said only where the kernel counted it: a SIGKILL may
-    /// come from anyone.
+    /// Describes an exit for the user. It mentions memory only if the kernel recorded an OOM kill, because a SIGKILL
+    /// can come from anywhere.
     static func describe(_ status: UInt32?, outOfMemory: Bool = false) -> String {
         let cause = "out of memory: the kernel killed it, or a process of it; raise resources.memory if there is more"
         switch status {
@@ -237,7 +235,7 @@ package struct SlotRunner: Sendable {
         }
     }
 
-    /// How the process of a slot's present task ended, in words.
+    /// Describes the exit of the replica's current task.
     func describe(_ status: UInt32?, _ id: ContainerID) -> String {
         Self.describe(status, outOfMemory: status != nil && status != 0 && processes.ranOutOfMemory(id))
     }

@@ -1,26 +1,24 @@
-/// Decides when a process that was just started counts as running.
+/// Decides when a newly started process counts as running.
 ///
-/// A program that cannot work (a bad option, a missing file) ends within its first moments, and the caller of a create should
-/// get the reason at once; a program that works should not delay the create. No clock separates the two, but the kernel
-/// shows what the process and its descendants do:
+/// A misconfigured process usually exits at once, and the user should see that error, but a working process should not
+/// delay the deploy. No fixed timeout achieves both, so this check samples the process and its descendants:
 ///
-/// - the process has ended: it failed, or was a job that is done;
-/// - one of them works, or has worked since the last sample: it is still starting;
-/// - all wait, one of them in a sleep that is over within ``limit`` (`sleep 0.3; exit 1`): what it does then shows more;
-/// - all wait for something else (connections, events, a child that waits, a long timer), and have for ``quietPeriod``:
-///   they have got over their start;
-/// - ``limit`` is over: whatever it does, it has run that long. Time in which it waited for a CPU does not count, nor a pause
-///   of the whole machine: even a program that ends at once needs longer then.
+/// - If the process has exited, it failed or was a short job.
+/// - If any of them is using the CPU, it is still starting.
+/// - If one is in a sleep shorter than ``limit`` (`sleep 0.3; exit 1`), it is still starting.
+/// - If all have been blocked on something else for ``quietPeriod``, it is running.
+/// - After ``limit`` it is running in any case. Time spent waiting for a CPU, or with the machine paused, does not
+///   count.
 struct StartupCheck: Sendable {
-    /// As long as a program that starts is likely to wait for anything but the disk.
+    /// How long all processes must be idle. A starting process rarely waits longer than this, except for the disk.
     static let quietPeriod = Duration.milliseconds(12)
-    /// The longest that a create is held back by a program that is busy from the start, or that sleeps in small steps.
+    /// The longest that a busy or briefly sleeping process can delay a deploy.
     static let limit = Duration.seconds(1)
-    /// The longest wait for a CPU that does not count.
+    /// At most this much time spent waiting for a CPU is discounted.
     static let maximumDelay = Duration.seconds(10)
-    /// The most time that counts between two samples.
+    /// A longer gap between samples counts as only this much, because the machine was probably paused.
     static let maximumStep = Duration.milliseconds(100)
-    /// The time between two samples. Each costs a few reads of files of /proc.
+    /// The sampling interval. Each sample reads a few files in /proc.
     static let interval = Duration.milliseconds(3)
 
     enum Verdict: Sendable, Hashable {
@@ -38,7 +36,7 @@ struct StartupCheck: Sendable {
         lastSample = now
     }
 
-    /// - Parameter tree: the process and its descendants, itself first; empty when it is gone.
+    /// - Parameter tree: The process followed by its descendants; empty if the process is gone.
     mutating func verdict(_ tree: [ProcessSample], now: ContinuousClock.Instant) -> Verdict {
         guard let process = tree.first, !process.hasEnded else { return .ended }
         elapsed += min(now - lastSample, Self.maximumStep)

@@ -1,51 +1,54 @@
 package import StellarGossip
 
-/// What the daemon needs of gossip. ``NodeGossip`` is the real one; tests set the members themselves.
+/// Cluster membership through gossip. The daemon implements it in `NodeGossip`.
 package protocol GossipPort: Sendable {
-    /// All known nodes with this one: dead nodes until they are forgotten, left nodes for a day.
+    /// All known nodes, including this one. Dead nodes are listed until they are forgotten, and nodes that left for a
+    /// day.
     func members() async -> [ClusterMember]
     /// Yields whenever a node joins, leaves, fails or changes its metadata. It does not yield when a node becomes suspect.
     func changes() -> any AsyncSequence & Sendable
     /// Configured and remembered peers.
     func peers() async -> [JoinAddress]
-    /// Round trips of this node's own pings, by the name of the other node.
+    /// The round-trip time of this node's pings, by node name.
     func roundTrips() async -> [String: Duration]
-    /// - Throws: ``ClusterError``: NotFound; FailedPrecondition for a node that is alive.
+    /// Removes a node that is dead or has left from the member list.
+    ///
+    /// - Throws: ``ClusterError``: NotFound for an unknown node, FailedPrecondition for a live one.
     func forget(_ name: String) async throws
-    /// Has a node probed at once that may be gone.
+    /// Probes a node immediately, because it may have failed.
     func doubt(_ name: String) async
-    /// Leaves the cluster: sends the leave message, and takes no part any more.
+    /// Announces that this node is leaving, and stops gossiping.
     func leave() async
-    /// What does not work, in words.
+    /// Current gossip problems, one line each.
     func problems() async -> [String]
-    /// Changes the keys that packets are encrypted with, at once.
+    /// Changes the gossip encryption keys with immediate effect.
     func change(_ change: KeyChange, _ key: GossipKey) async throws
 }
 
-/// What can be done with a key on one node.
+/// An operation on one node's gossip keyring.
 package enum KeyChange: Sendable, Hashable {
-    /// Decrypt with it.
+    /// Accept packets encrypted with the key.
     case add
-    /// Encrypt with it.
+    /// Encrypt outgoing packets with the key.
     case use
     case remove
 }
 
-/// A node, as gossip has it.
+/// A node in the gossip member list.
 package struct ClusterMember: Sendable, Hashable {
     package enum State: String, Sendable, Hashable {
         case alive, suspect, dead, left
     }
 
     package var name: String
-    /// `host:port` of its gossip.
+    /// The node's gossip address, as `host:port`.
     package var address: String
     /// See ``NodeAnnouncement``.
     package var metadata: [UInt8] = []
     package var state = State.alive
-    /// How long ago it was last known to be alive.
+    /// How long ago the node was last known to be alive.
     package var lastSeen = Duration.zero
-    /// `host:port` of the gossip of a second live node with this name.
+    /// The gossip address of another live node that uses the same name.
     package var conflict: String?
     package var isSelf = false
 
@@ -68,21 +71,21 @@ package struct ClusterMember: Sendable, Hashable {
     }
 }
 
-/// An address that this node joins, or tries to.
+/// A peer address that this node uses to join the cluster.
 package struct JoinAddress: Sendable, Hashable {
-    /// As it was declared, or `host:port` of a node that was known once.
+    /// The address as configured, or the `host:port` of a previously known node.
     package var address: String
     package var isDeclared = false
-    /// The node that is there, where that is known.
+    /// The name of the node at this address, if known.
     package var node: String?
-    /// A live node has this address, so no attempt is needed.
+    /// A live node has this address, so there is no need to join it again.
     package var isReached = false
     package var failures = 0
     package var lastError: String?
-    /// Ago.
+    /// How long ago the last successful join was.
     package var lastSuccess: Duration?
     package var lastTry: Duration?
-    /// From now.
+    /// The time until the next attempt.
     package var nextTry: Duration?
 
     package init(

@@ -3,13 +3,12 @@ package import StellarCore
 import StellarGossip
 import SwiftProtobuf
 
-/// What a node announces of itself in the metadata of its gossip: a protobuf `io.stellar.element.v1.Peer`, whose
-/// size is limited to 512 bytes by memberlist.
+/// A node's gossip metadata: a protobuf `io.stellar.element.v1.Peer`, which memberlist limits to 512 bytes.
 package struct NodeAnnouncement: Sendable, Hashable {
-    /// `host:port` of its API; empty where it has none, such as a member that is no stellar.
+    /// The API address as `host:port`; empty for a member without an API, such as a Serf agent.
     package var address: String
     package var labels: Labels
-    /// It cannot run containers, and its disk has no room for a report of that.
+    /// The node cannot run containers, and its disk is too full to report that in the store.
     package var isUnfit = false
 
     package init(address: String, labels: Labels = Labels()) {
@@ -17,7 +16,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         self.labels = labels
     }
 
-    /// - Parameter metadata: Anything.
+    /// Decodes untrusted metadata. Malformed input gives an empty address.
     package init(metadata: [UInt8]) {
         guard let peer = try? ElementPeer(serializedBytes: metadata), let address = HostPort(peer.address) else {
             self.init(address: "")
@@ -27,7 +26,7 @@ package struct NodeAnnouncement: Sendable, Hashable {
         isUnfit = peer.unfit
     }
 
-    /// The metadata, with the labels that fit, by key, and the keys of those that do not.
+    /// Encodes the announcement with as many labels as fit, in key order. `left` lists the keys of the omitted labels.
     package func metadata(limit: Int = WireLimits.metadata) throws -> (bytes: [UInt8], left: [String]) {
         var options = BinaryEncodingOptions()
         options.useDeterministicOrdering = true

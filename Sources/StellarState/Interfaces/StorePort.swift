@@ -1,28 +1,29 @@
 package import StellarStorage
 package import StellarStore
 
-/// The replicated store, as the daemon's parts use it. ``ReplicatedStore`` is the real one.
+/// The replicated key-value store, implemented by ``ReplicatedStore``. Most code should use it through ``Tables``.
 ///
-/// Keys in buckets, the same on every node after a while. A write is one node's alone and at once durable there; of two
-/// writes of one key the newer wins everywhere. What is read is what this node knows, from memory, without a wait.
+/// The store is eventually consistent. A write is durable on this node when it returns, and the latest write of a key
+/// wins everywhere. Reads come from this node's copy in memory and never block.
 package protocol StorePort: Sendable {
-    /// This node: the origin of what it writes.
+    /// This node's name, which is recorded as the origin of its writes.
     var node: String { get }
 
-    /// What is known of a key; a tombstone, too.
+    /// The entry of a key, which may be a tombstone.
     func entry(_ bucket: String, _ key: String) -> StoreEntry?
 
-    /// The live entries whose keys begin with `prefix`, by the bytes of their keys.
+    /// The entries whose keys start with `prefix`, in byte order, without tombstones.
     func entries(_ bucket: String, prefix: String) -> [StoreEntry]
 
-    /// Writes, in one transaction with what `alongside` writes into tables of this node alone.
+    /// Writes replicated changes and node-local data in one transaction.
     ///
     /// - Parameters:
-    ///   - changes: each gets a stamp of its own; there may be none.
-    ///   - durability: `lazy` for what is written again after a crash: it costs no flush of its own.
-    ///   - alongside: only writes through its connection, as it may run a second time.
-    /// - Returns: what was written, in the order of `changes`.
-    /// - Throws: `StorageError`; `StoreError` for what is too large; what `alongside` throws. Then nothing happened.
+    ///   - changes: The replicated changes, if any. Each gets its own stamp.
+    ///   - durability: `lazy` skips the flush, for data that is written again after a crash.
+    ///   - alongside: Writes node-local data. It may run twice, so it must have no other side effects.
+    /// - Returns: The new entries, in the order of `changes`.
+    /// - Throws: `StorageError`, `StoreError` if a limit is exceeded, or the error of `alongside`. Nothing is written
+    ///   then.
     @discardableResult
     func write(
         _ changes: [StoreChange],
@@ -30,36 +31,35 @@ package protocol StorePort: Sendable {
         alongside: @escaping @Sendable (Connection) throws -> Void
     ) async throws -> [StoreEntry]
 
-    /// Takes over what another node has given: durable when it returns. What is older than what is known here is dropped;
-    /// ``entry(_:_:)`` shows which.
+    /// Durably merges entries received from another node. Entries older than the local ones are ignored.
     func take(_ entries: [StoreEntry]) async throws
 
-    /// What changes in a bucket from now on, also by writes of this node; tombstones, too.
+    /// The changes to a bucket from now on, including deletes and this node's own writes.
     func changes(in bucket: String) -> StoreFeed
 
-    /// Whether this node has taken over, since its daemon started, all that some other live node had; or nobody else lives.
+    /// Whether this node has received all data from a live node since startup, or is the only live node.
     var hasSynced: Bool { get }
 
-    /// Whether it has compared all it holds with another node's, since its daemon started.
+    /// Whether this node has compared its data with another node's since startup.
     var hasExchanged: Bool { get }
 
-    /// Nodes that have the store, and that are lost.
+    /// The members of the store that are currently down.
     var absentMembers: [String] { get }
 
-    /// Waits no longer for a node that does not come back.
+    /// Stops waiting for a node that will not come back.
     func forget(_ name: String)
 
-    /// Up to which stamp of this node's writes each other node has all, as far as it has said.
+    /// For each other node, the stamp up to which it has acknowledged this node's writes.
     func seen() -> [String: StoreStamp]
 
-    /// Waits until each live node has this node's writes up to `stamp`; those that are behind are asked.
+    /// Waits until every live node has this node's writes up to `stamp`, and contacts those that are behind.
     ///
-    /// - Parameter limit: After it, the other nodes are returned in the state that they have.
+    /// - Parameter limit: The timeout, after which each node's current state is returned.
     func waitConverged(_ stamp: StoreStamp, within limit: Duration) async -> [StoreConvergence]
 }
 
 extension StorePort {
-    /// The live entry of a key.
+    /// The entry of a key; nil if it is missing or deleted.
     package func value(_ bucket: String, _ key: String) -> StoreEntry? {
         entry(bucket, key).flatMap { $0.value == nil ? nil : $0 }
     }

@@ -1,7 +1,9 @@
 package import StellarCore
 
-/// The socket through which the containers of an app use the API. Its path says whose it is, and with which role: only they have its
-/// folder, so there is no secret that could leak, expire or need a hole in the firewall.
+/// The unix socket through which an app's containers call the API.
+///
+/// Its path determines the app and the role. Only that app's containers mount its directory, so no token or firewall
+/// rule is needed.
 package struct AppSocket: Sendable, Hashable {
     package var app: String
     package var role: Service.APIRole
@@ -11,14 +13,15 @@ package struct AppSocket: Sendable, Hashable {
         self.role = role
     }
 
-    /// Where clients look for the daemon of their machine.
+    /// The directory in which clients look for the local daemon's socket.
     package static let mountPoint = "/run/stellar"
     private static let parentName = "app-sockets"
 
-    /// The folder of all of them.
+    /// The directory that contains the socket directories of all apps.
     package static func parent(in stateDirectory: String) -> String { "\(stateDirectory)/\(parentName)" }
 
-    /// Containers mount the folder, since each start of the daemon makes a new socket.
+    /// Containers mount this directory instead of the socket itself, because the daemon recreates the socket at each
+    /// start.
     package func folder(in stateDirectory: String) -> String {
         "\(Self.parent(in: stateDirectory))/\(app).\(role.rawValue)"
     }
@@ -27,13 +30,13 @@ package struct AppSocket: Sendable, Hashable {
 }
 
 extension AppSocket {
-    /// nil where the slot has none.
+    /// Returns nil if the replica's service has no API access.
     package init?(_ slot: Slot) {
         guard let role = slot.service.api else { return nil }
         self.init(app: slot.id.app, role: role)
     }
 
-    /// nil for the path of any other socket.
+    /// Returns nil if the path is not that of an app socket.
     package init?(path: String) {
         let folders = path.pathParts.dropLast().suffix(2)
         guard folders.first == Self.parentName, let words = folders.last?.split(separator: "."), words.count == 2,

@@ -9,7 +9,7 @@ package protocol CauseConvertible: Error {
 }
 
 extension Cause {
-    /// The cause that an error of any part is.
+    /// Converts any error to a status code and a message.
     package init(of error: any Error) {
         switch error {
         case let error as any DaemonError: self.init(error.code, error.message)

@@ -1,4 +1,4 @@
-/// Why something about the nodes of the cluster cannot be done.
+/// An error in a cluster membership operation.
 package struct ClusterError: DomainError {
     package var code: ErrorCode
     package var message: String

@@ -1,7 +1,8 @@
-/// An error of a part of the daemon. Each domain has a type of its own; the API makes the status of a call of it.
+/// An error with a status code and a message. Each subsystem has its own type, and the API converts it to a gRPC
+/// status.
 package protocol DaemonError: Error, CustomStringConvertible {
     var code: ErrorCode { get }
-    /// One line for people: names the object, the reason, and the fix where there is one.
+    /// One line for the user: what failed, why, and how to fix it.
     var message: String { get }
 }
 
@@ -9,7 +10,7 @@ extension DaemonError {
     package var description: String { message }
 }
 
-/// A ``DaemonError`` that is nothing but its code and its message.
+/// A ``DaemonError`` that consists only of a code and a message.
 package protocol DomainError: DaemonError, Hashable, Sendable {
     init(code: ErrorCode, message: String)
 }
@@ -18,7 +19,7 @@ extension DomainError {
     package init(_ code: ErrorCode, _ message: String) { self.init(code: code, message: message) }
 }
 
-/// The kind of an error. The raw values are gRPC's status codes (statuscodes.md of gRPC), which clients see.
+/// The kind of an error. The raw values are gRPC status codes (statuscodes.md of gRPC).
 package enum ErrorCode: Int, Sendable, Hashable {
     case cancelled = 1
     case unknown = 2
@@ -38,7 +39,7 @@ package enum ErrorCode: Int, Sendable, Hashable {
     case unauthenticated = 16
 }
 
-/// Why something failed, whatever part it failed in.
+/// A general-purpose error. ``init(of:)`` converts any other error to it.
 package struct Cause: DomainError {
     package var code: ErrorCode
     package var message: String

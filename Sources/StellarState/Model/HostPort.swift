@@ -1,7 +1,7 @@
 import Glibc
 import StellarCore
 
-/// `host:port`, `[v6]:port`, or a bare host where a port is understood.
+/// A network address: `host:port`, `[v6]:port`, or a bare host if there is a default port.
 package struct HostPort: Sendable, Hashable, CustomStringConvertible {
     package var host: String
     package var port: Int
@@ -38,18 +38,18 @@ package struct HostPort: Sendable, Hashable, CustomStringConvertible {
     /// The host is an IPv4 or IPv6 address, not a name.
     package var isNumeric: Bool { isIPv4 || isIPv6 }
 
-    /// 0.0.0.0 or ::, on which a server listens on all addresses of the host, and which nobody can be reached on.
+    /// Whether the host is 0.0.0.0 or ::, which a server can listen on but clients cannot connect to.
     package var isEveryAddress: Bool {
         isIPv4 ? host == "0.0.0.0" : bytes(AF_INET6)?.allSatisfy { $0 == 0 } ?? false
     }
 
-    /// 127/8 or ::1: only programs of this host get there.
+    /// Whether the host is a loopback address, reachable only from this machine.
     package var isLoopback: Bool { isIPv4 && host.hasPrefix("127.") || host == "::1" || host == "localhost" }
 
     private var isIPv4: Bool { bytes(AF_INET) != nil }
     private var isIPv6: Bool { bytes(AF_INET6) != nil }
 
-    /// The host as an address of this family, in 16 bytes; nil for any other text.
+    /// Parses the host as an address of this family into a 16-byte buffer; nil if it is not one.
     private func bytes(_ family: Int32) -> [UInt8]? {
         var bytes = [UInt8](repeating: 0, count: 16)
         return inet_pton(family, host, &bytes) == 1 ? bytes : nil

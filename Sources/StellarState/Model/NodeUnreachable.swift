@@ -1,4 +1,4 @@
-/// A node did not do its share, and does it when it can.
+/// A node could not do its part of a command. It catches up from the store when it is reachable again.
 package struct NodeUnreachable: DaemonError, Sendable {
     package var reason: Cause
 

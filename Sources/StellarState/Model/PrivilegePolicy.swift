@@ -9,15 +9,15 @@ package struct PrivilegePolicy: Sendable {
         self.allowedMounts = allowedMounts
     }
 
-    /// With these sysctls, the kernel answers or sends for a neighbour's address (ip-sysctl.rst of Linux).
+    /// These sysctls let a container answer for, or send from, another container's address (ip-sysctl.rst of Linux).
     private static let spoofing = ["proxy_arp", "proxy_ndp", "nonlocal_bind"]
 
-    /// The settings of a service that need the role admin, in words.
+    /// Describes the settings of a service that need the role admin.
     func privileges(of service: Service) -> [String] {
         var found: [String] = []
         if service.privileged { found.append("privileged") }
         if !service.capabilities.add.isEmpty { found.append("added capabilities") }
-        // Its author would keep the role after a revocation.
+        // API access would let the app's author keep a role after their login is revoked.
         if service.api != nil { found.append("api") }
         if !service.devices.isEmpty { found.append("devices") }
         if service.runtime.hasSlash { found.append("runtime \(service.runtime)") }
@@ -32,7 +32,7 @@ package struct PrivilegePolicy: Sendable {
         if service.endpoints.contains(where: { $0.http?.readsHost == true }) {
             found.append("files or variables of the node in settings of the proxy")
         }
-        // runc trusts the files there while it still has root's rights on the node.
+        // runc trusts the files at these paths while it is still running as root on the node.
         let destinations = service.mounts.map(\.destination) + service.volumes.map(\.destination)
         found += destinations.filter { $0.isKernelPath && $0.pathParts != ["dev", "shm"] }.map { "a mount at \($0)" }
         found += service.mounts.filter { !isAllowed($0) }.map { mount in

@@ -1,4 +1,4 @@
-/// A value that another node, of a later release perhaps, reports by its name. An unknown name is kept as it came.
+/// An enum value reported by another node. Unknown cases, which may come from a newer release, are preserved.
 package enum Reported<Value: RawRepresentable<String> & Hashable & Sendable>: RawRepresentable, Hashable, Sendable,
     Codable
 {

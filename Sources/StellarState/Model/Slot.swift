@@ -11,12 +11,12 @@ package struct Slot: Sendable, Hashable {
     }
 }
 
-/// What a slot is doing.
+/// The lifecycle state of a replica.
 package enum SlotState: String, Sendable, Hashable, CaseIterable {
     case waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting, removed
 }
 
-/// What a slot is doing, and since when and why.
+/// The current status of a replica on this node.
 package struct SlotStatus: Sendable, Hashable {
     package var state: SlotState = .waiting
     package var address: IPv4Address?
@@ -24,21 +24,21 @@ package struct SlotStatus: Sendable, Hashable {
     /// Seconds since 1970.
     package var startedAt: Int64 = 0
     package var restarts = 0
-    /// The process that ended last.
+    /// The id of the process that exited most recently.
     package var endedPID: UInt32 = 0
-    /// Restarts since it last ran for a while.
+    /// The number of restarts since the process last ran stably.
     package var restartsInARow = 0
-    /// Its process ended for good.
+    /// The process has exited and will not be restarted.
     package var isOver = false
-    /// Why it is not running, for people.
+    /// Explains to the user why the replica is not running.
     package var reason = ""
-    /// The last lines that its process printed before it ended.
+    /// The last lines of output before the process exited.
     package var output: [String] = []
-    /// When it is started again, in seconds since 1970; 0 if that is not planned.
+    /// When the next restart is due, in seconds since 1970; 0 if none is scheduled.
     package var nextTry: Int64 = 0
-    /// What checks show of its process; nil where nothing checks it.
+    /// The result of the health checks; nil if the replica has none.
     package var health: Health?
-    /// What the checks say that failed.
+    /// The output of the failing health check.
     package var healthReason = ""
 
     package init(
@@ -71,14 +71,14 @@ package struct SlotStatus: Sendable, Hashable {
         self.healthReason = healthReason
     }
 
-    /// Whether its process may get requests.
+    /// Whether the replica may receive requests.
     package var isServing: Bool { health ?? .healthy == .healthy }
 }
 
-/// A line of a command's progress.
+/// A progress update about one replica, sent to the client of a command.
 package struct SlotProgress: Sendable, Hashable {
     package var id: ContainerID
-    /// Where it happens; empty is this node.
+    /// The replica's node; empty means this node.
     package var node = ""
     package var state: SlotState
     package var pull: PullStep?
@@ -103,7 +103,7 @@ package struct SlotProgress: Sendable, Hashable {
     }
 }
 
-/// One line of a pull's progress.
+/// A progress update of an image pull.
 package struct PullStep: Sendable, Hashable {
     package enum State: String, Sendable, Hashable, CaseIterable {
         case resolving, resolved, waiting, downloading, exists, downloaded, unpacking, done
@@ -112,10 +112,10 @@ package struct PullStep: Sendable, Hashable {
     /// The layer's digest; empty for the whole image.
     package var layer: String
     package var status: Reported<State>
-    /// Bytes so far, of ``total``.
+    /// The number of bytes processed so far, out of ``total``.
     package var offset: Int64 = 0
     package var total: Int64 = 0
-    /// The image's reference; empty from a node of an earlier version.
+    /// The image reference.
     package var image = ""
 
     package init(layer: String, status: Reported<State>, offset: Int64 = 0, total: Int64 = 0, image: String = "") {
@@ -135,7 +135,7 @@ package struct SlotFiles: Sendable, Hashable {
     package var hostname: String
     package var resolvConf: String
 
-    /// - Parameter directory: the container's own.
+    /// - Parameter directory: The container's directory.
     package init(directory: String) {
         log = "\(directory)/log"
         hosts = "\(directory)/hosts"

@@ -1,7 +1,7 @@
 package import StellarCore
 
 extension SlotFailure {
-    /// The failure that an error of a step is.
+    /// Wraps an error that occurred while starting or removing a replica.
     package init(_ id: ContainerID, _ error: any Error) {
         if let failure = error as? SlotFailure {
             self = failure

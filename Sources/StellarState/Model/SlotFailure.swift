@@ -1,16 +1,16 @@
 package import StellarCore
 
-/// Why a slot does not run.
+/// The reason why a replica is not running.
 package struct SlotFailure: DaemonError, Sendable, Hashable {
     package var id: ContainerID
     package var code: ErrorCode
-    /// One line that names the thing and the fix.
+    /// One line that says what failed and how to fix it.
     package var reason: String
     /// The container's last lines of output, oldest first.
     package var log: [String] = []
-    /// Its process has run: the failure is the program's, not ours.
+    /// The process did start, so the failure is the app's and not the node's.
     package var hasRun = false
-    /// How it ended then, where that is known.
+    /// The process's exit status, if known.
     package var exitStatus: UInt32?
 
     package init(
@@ -31,7 +31,7 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
 
     package var message: String { "\(id): \(reason)" }
 
-    /// The one error that a call answers with when slots failed: the first by id, and how many more there are.
+    /// Combines failures into one error that describes the first by id and lists the others; nil if there are none.
     package static func error(_ failures: [SlotFailure], withLog: Bool) -> Cause? {
         let sorted = failures.sorted { $0.id < $1.id }
         guard let first = sorted.first else { return nil }

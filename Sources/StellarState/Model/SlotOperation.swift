@@ -1,9 +1,9 @@
-/// What is being done to a slot, as the journal has it.
+/// An unfinished operation on a replica, as recorded in the journal.
 package enum SlotOperation: String, Sendable, Hashable {
-    /// It may be partly made.
+    /// The container may be only partly created.
     case create
-    /// Its container may be of an earlier form of the service.
+    /// The container may be from an earlier revision of the service.
     case replace
-    /// It may be partly gone, and should be.
+    /// The container must be removed, and may be partly removed already.
     case delete
 }

@@ -2,7 +2,7 @@ package import StellarStore
 package import SwiftProtobuf
 
 extension StoreStamp {
-    /// The wall clock's part of it.
+    /// The wall clock component of the stamp.
     package var timestamp: Google_Protobuf_Timestamp {
         var time = Google_Protobuf_Timestamp()
         time.seconds = Int64(milliseconds / 1000)

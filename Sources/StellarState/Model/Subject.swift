@@ -1,11 +1,11 @@
-/// The subject of a message between programs, or a pattern of subjects, as in NATS: words with dots between them. In a pattern `*`
-/// stands for one word, and `>` at the end for one or more.
+/// A message subject or subject pattern in NATS syntax: words separated by dots. In a pattern, `*` matches one word and
+/// a final `>` matches one or more.
 package struct Subject: Hashable, Sendable {
     package static let maximumBytes = 255
 
     private let words: [Substring]
 
-    /// - Returns: nil for an empty word, a space or a control character, or a `>` that is not the end.
+    /// Returns nil if the text is too long or has an empty word, a space, a control character, or a `>` before the end.
     package init?(_ text: String) {
         guard text.utf8.count <= Self.maximumBytes, text.utf8.allSatisfy({ $0 > 0x20 && $0 != 0x7F }) else {
             return nil
@@ -16,7 +16,7 @@ package struct Subject: Hashable, Sendable {
 
     package var isPattern: Bool { words.contains("*") || words.last == ">" }
 
-    /// Whether this pattern stands for a subject.
+    /// Whether this pattern matches a subject.
     package func matches(_ subject: Subject) -> Bool {
         for (index, word) in words.enumerated() {
             if word == ">" { return subject.words.count > index }

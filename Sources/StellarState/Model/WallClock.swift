@@ -1,6 +1,6 @@
 import Glibc
 
-/// The time of day, for what people read; nothing is decided by it.
+/// The system's wall clock, and formatting of its times. Code that runs in the simulator must use `HostClock` instead.
 package enum WallClock {
     /// Seconds since 1970.
     package static func now() -> Int64 { Int64(time(nil)) }

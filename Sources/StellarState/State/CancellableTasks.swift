@@ -1,13 +1,13 @@
 import Synchronization
 
-/// Work that somebody else may end before it is done, each under a key of its own.
+/// Runs tasks that other code can cancel by key.
 package final class CancellableTasks<Key: Hashable & Sendable>: Sendable {
     private struct Work {
-        /// Ends the part that runs; nil between two parts.
+        /// Cancels the running part; nil between parts.
         var end: AsyncStream<String?>.Continuation?
-        /// Set when it was ended, with who ended it had to say.
+        /// Set once the task is cancelled. The inner value is the reason, if one was given.
         var ended: String??
-        /// It has parts, which ``during(_:_:)`` holds together.
+        /// Whether the task consists of several parts, grouped by ``during(_:_:)``.
         var hasParts = false
     }
 
@@ -15,14 +15,17 @@ package final class CancellableTasks<Key: Hashable & Sendable>: Sendable {
 
     package init() {}
 
-    /// Holds several calls of ``run(_:isEndedAs:_:)`` together: what ends one, or comes between two, ends all that follow.
+    /// Groups several calls of ``run(_:isEndedAs:_:)``, so that a cancellation during or between them also cancels all
+    /// later ones.
     package func during<Result: Sendable>(_ key: Key, _ body: () async throws -> Result) async rethrows -> Result {
         all.withLock { $0[key] = Work(hasParts: true) }
         defer { all.withLock { $0[key] = nil } }
         return try await body()
     }
 
-    /// - Parameter reason: Why it was ended, of the error Aborted that is thrown then, unless who ended it says so.
+    /// Runs `body`, and throws Aborted if ``end(_:as:)`` is called for the key first.
+    ///
+    /// - Parameter reason: The error message, unless ``end(_:as:)`` gives one.
     package func run<Result: Sendable>(
         _ key: Key,
         isEndedAs reason: String,
@@ -51,7 +54,7 @@ package final class CancellableTasks<Key: Hashable & Sendable>: Sendable {
         }
     }
 
-    /// - Returns: Whether there was something to end.
+    /// Cancels the task with this key, and returns whether there was one.
     @discardableResult
     package func end(_ key: Key, as reason: String? = nil) -> Bool {
         all.withLock { all in

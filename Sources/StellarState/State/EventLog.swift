@@ -1,22 +1,22 @@
 import StellarLogs
 import Synchronization
 
-/// What happens to the apps of this node, for people: `sctl events`.
+/// This node's log of app events, shown by `sctl events`.
 ///
-/// Each event is a line of a log, which has a limit, after the app or replica that it is about: `shop.web.0 is unhealthy`.
+/// Each event is one line that starts with the app or replica: `shop.web.0 is unhealthy`.
 package final class EventLog: Sendable {
-    /// Some ten thousand events in each of the files.
+    /// The size of each log file, enough for about ten thousand events.
     private static let maximumBytes = 1 << 20
     private static let maximumFiles = 3
 
     private let write: @Sendable (String) -> Void
 
-    /// - Parameter write: gets each event as a line.
+    /// - Parameter write: Receives each event as one line.
     package init(_ write: @escaping @Sendable (String) -> Void) {
         self.write = write
     }
 
-    /// Keeps the events in a log at this path.
+    /// Writes the events to a rotating log file at this path.
     package convenience init(_ path: String) {
         let file = Mutex(LogFile(path, maximumBytes: Self.maximumBytes, maximumFiles: Self.maximumFiles))
         self.init { line in

@@ -5,10 +5,10 @@ package import StellarStore
 import StellarSystem
 import Synchronization
 
-/// The addresses of this node's containers: allocated in memory, and on the disk before the caller gets them. They are not
-/// replicated, as they are of this node's subnet, which ``NodeNetwork`` sets.
+/// Allocates container IP addresses from this node's subnet. An allocation is on disk before it is returned, and is not
+/// replicated.
 ///
-/// Keys are those of the original: `ips.<node>.<container id>`.
+/// The keys match the original Stellar's: `ips.<node>.<container id>`.
 package actor IPAllocator {
     private let store: any StorePort
     private let database: Database
@@ -16,23 +16,23 @@ package actor IPAllocator {
     private var pool: AddressPool? {
         didSet { owners.set(pool?.allocations.map { ($0.id, $0.address) } ?? []) }
     }
-    /// The same for readers that cannot wait.
+    /// A view of the allocations for synchronous readers.
     package nonisolated let owners = AddressOwners()
-    /// The addresses from the disk, while the node has no subnet yet.
+    /// The addresses loaded from disk, held here until the node has a subnet.
     private var stored: [String: IPv4Address] = [:]
-    /// The containers whose address the host has confirmed.
+    /// The containers whose addresses were confirmed by inspecting the host.
     private var confirmed: Set<String> = []
     private var waitForSubnet: (@Sendable () async throws -> Void)?
     private let turn = KeyedLock<Int>()
 
-    /// - Parameter store: its node is the owner of the addresses.
+    /// - Parameter store: Its node owns the addresses.
     package init(store: any StorePort, database: Database) {
         self.store = store
         self.database = database
         node = store.node
     }
 
-    /// Reads back what is stored.
+    /// Loads the allocations from disk.
     package func load() async throws {
         let prefix = key("")
         let entries = try await database.read { try Buckets($0).entries(in: StoreBucket.network, prefix: prefix) }
@@ -42,13 +42,12 @@ package actor IPAllocator {
         }
     }
 
-    /// - Parameter wait: returns when containers may start on the node's subnet, or throws why they may not. Called before
-    ///   each allocation.
+    /// - Parameter wait: Called before each allocation. It returns once the node's subnet is usable, or throws.
     package func beforeAllocating(_ wait: @escaping @Sendable () async throws -> Void) { waitForSubnet = wait }
 
-    /// Gives addresses of this subnet from now on. Addresses outside of it are dropped, here and on the disk.
+    /// Switches to a subnet, and drops all allocations outside of it.
     ///
-    /// - Returns: whether some were dropped.
+    /// - Returns: Whether any allocations were dropped.
     @discardableResult
     package func use(_ subnet: IPv4Subnet) async throws -> Bool {
         try await turn.withUncancelledLock(0) { try await self.useInTurn(subnet) }
@@ -76,13 +75,13 @@ package actor IPAllocator {
         return !dropped.isEmpty
     }
 
-    /// The addresses of containers; a container without one gets one.
+    /// Returns the containers' addresses, allocating any that are missing.
     package func allocate(_ ids: [String], node: String) async throws -> [String: IPv4Address] {
         try await allocate(ids, node: node, changes: []) { _ in }.addresses
     }
 
-    /// The addresses of containers; a container without one gets one. They are on the disk in one transaction with `changes`
-    /// of the store and with `alongside`. Waits for the node's subnet, within bounds.
+    /// Returns the containers' addresses, allocating any that are missing. They are written in one transaction with
+    /// `changes` and `alongside`. Waits a limited time for the node's subnet.
     package func allocate(
         _ ids: [String],
         node: String,
@@ -136,8 +135,8 @@ package actor IPAllocator {
         return (addresses, entries)
     }
 
-    /// Keeps the address that a container has on the host, whatever the disk says of the two. An address outside of the subnet is
-    /// ignored, and so is one that contradicts what the host said before.
+    /// Records an address that a container is actually using, overriding the database. The address is ignored if it is
+    /// outside the subnet or conflicts with one that was already confirmed.
     package func keep(_ address: IPv4Address, of id: String, node: String) async throws {
         guard node == self.node else { return }
         try await turn.withUncancelledLock(0) { try await self.keepInTurn(address, of: id) }
@@ -169,13 +168,13 @@ package actor IPAllocator {
         return pool?.address(of: id) ?? stored[id]
     }
 
-    /// The ids that have addresses.
+    /// The ids of the containers that have an address.
     package func ids(node: String) -> [String] {
         guard node == self.node else { return [] }
         return pool?.allocations.map(\.id) ?? stored.keys.sorted()
     }
 
-    /// Frees a container's address; a missing one is fine.
+    /// Frees a container's address, if it has one.
     package func release(_ id: String, node: String) async throws {
         try await turn.withUncancelledLock(0) { try await self.releaseInTurn(id, node: node) }
     }
@@ -195,13 +194,13 @@ package actor IPAllocator {
     }
 }
 
-/// Why a container gets no address.
+/// An IP address could not be allocated.
 struct AddressError: DomainError {
     var code: ErrorCode
     var message: String
 }
 
-/// Whose addresses are whose, on this node.
+/// Maps this node's allocated addresses to their containers.
 package final class AddressOwners: Sendable {
     private let ids = Mutex<[IPv4Address: ContainerID]>([:])
 

@@ -1,20 +1,21 @@
 import Synchronization
 
-/// Work that outlives the call that asked for it: it runs in the task of the service that owns the queue, not in the
-/// caller's, so that a client that goes away does not leave an app half made.
+/// Runs jobs in the task of the queue's owner instead of the caller's, so that a client disconnect cannot leave a
+/// deploy half done.
 package final class JobQueue: Sendable {
     private struct Job: Sendable {
         var run: @Sendable () async -> Void
-        /// Called instead of `run` when the daemon stops first; nil for a job that others may wait for.
+        /// Called instead of `run` if the daemon shuts down first; nil if the job must run anyway because others may
+        /// wait for it.
         var drop: (@Sendable () -> Void)?
     }
 
     private struct State {
         var jobs: [Job] = []
-        /// How many have begun and not ended.
+        /// The number of jobs in progress.
         var running = 0
         var isStopping = false
-        /// Waits for more jobs, or for the end of those that run.
+        /// Resumed during shutdown when a job is added or finishes.
         var waiting: CheckedContinuation<Void, Never>?
     }
 
@@ -26,10 +27,10 @@ package final class JobQueue: Sendable {
         (signal, wake) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
-    /// Runs `body` as a job and returns what it returns, or throws what it throws. When the caller is cancelled the job goes on.
+    /// Runs `body` as a job and returns its result. The job continues even if the caller is cancelled.
     package func perform<Result: Sendable>(_ body: @escaping @Sendable () async throws -> Result) async throws -> Result
     {
-        // A job does not inherit the values of the caller's task.
+        // Jobs do not inherit task-local values, so pass the requester on explicitly.
         let requester = Requester.current
         return try await withCheckedThrowingContinuation { continuation in
             add(
@@ -49,13 +50,13 @@ package final class JobQueue: Sendable {
         }
     }
 
-    /// Runs `body` as a job that nobody waits for. When the daemon stops it is cancelled from the start, and a job under way that
-    /// waits for what it does ends.
+    /// Runs `body` as a job without waiting for it. During shutdown it still runs, but already cancelled, so that jobs
+    /// waiting for its result can finish.
     package func submit(_ body: @escaping @Sendable () async -> Void) {
         add(Job(run: body))
     }
 
-    /// Runs jobs, all at once, until cancelled; the ones under way are cancelled too, and waited for.
+    /// Runs jobs concurrently until cancelled, then cancels the running jobs and waits for them.
     package func run() async {
         await withDiscardingTaskGroup { group in
             for await _ in signal {
@@ -81,7 +82,7 @@ package final class JobQueue: Sendable {
         ended()
     }
 
-    /// Waits while jobs run that may add others.
+    /// Waits until there is a new job (true) or all jobs have finished (false).
     private func hasMore() async -> Bool {
         while true {
             let (isDone, hasJobs) = state.withLock { ($0.jobs.isEmpty && $0.running == 0, !$0.jobs.isEmpty) }
@@ -114,7 +115,7 @@ package final class JobQueue: Sendable {
 
     private func add(_ job: Job) {
         let (isOver, waiting) = state.withLock { state -> (Bool, CheckedContinuation<Void, Never>?) in
-            // Nothing runs any more that could wait for it.
+            // The queue has shut down, so no running job can be waiting for this one.
             if state.isStopping, state.running == 0 { return (true, nil) }
             state.jobs.append(job)
             defer { state.waiting = nil }

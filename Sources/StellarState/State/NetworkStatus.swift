@@ -2,20 +2,20 @@ package import StellarCore
 package import StellarNet
 import StellarStore
 
-/// Where a node's containers are reached, as the node reports it in the replicated store under `<node>/network`. The store
-/// keeps it, so the routes to the node are right while it is down, and after any node restarts.
+/// How other nodes reach a node's containers. It is kept in the store, so routes stay correct while nodes are down or
+/// restarting.
 package struct NetworkStatus: StoredValue {
-    /// The host's address. IPv4, as the containers' are.
+    /// The host's IPv4 address.
     package var address: IPv4Address
-    /// ``OverlayMode/name``
+    /// The ``OverlayMode/name`` of the node's overlay.
     package var overlay: String
-    /// Of `vxlan`.
+    /// The VXLAN network identifier.
     var networkID: UInt32?
-    /// Of `vxlan` and `wireguard`.
+    /// The UDP port for VXLAN or WireGuard.
     package var port: UInt16?
-    /// The host's public key, of `wireguard`.
+    /// The host's WireGuard public key.
     package var key: String?
-    /// Largest packet of the host's interface, in bytes.
+    /// The MTU of the host's interface, in bytes.
     package var mtu: UInt32?
 
     package init(address: IPv4Address, mode: OverlayMode, mtu: UInt32? = nil, key: WireGuardKey? = nil) {
@@ -30,15 +30,15 @@ package struct NetworkStatus: StoredValue {
         }
     }
 
-    /// The host's end of an encrypted tunnel.
+    /// The host's WireGuard endpoint, if it uses WireGuard.
     package var tunnel: WireGuardEnd? {
         guard let port, let key = key.flatMap(WireGuardKey.init) else { return nil }
         return WireGuardEnd(key: key, port: port)
     }
 
-    /// Why this node and `node` do not reach each other's containers; nil where their overlays are alike.
+    /// An error message if `node` has incompatible overlay settings; otherwise nil.
     package func mismatch(with other: NetworkStatus, of node: String) -> String? {
-        // Each end of an encrypted tunnel may have its own port.
+        // WireGuard peers may use different ports.
         let isAlike = networkID == other.networkID && (port == other.port || tunnel != nil)
         guard overlay != other.overlay || !isAlike else { return nil }
         return "node \(node) uses \(other.overlayText), this node uses \(overlayText); "

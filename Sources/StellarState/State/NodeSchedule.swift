@@ -1,18 +1,18 @@
 package import StellarCore
 import StellarStore
 
-/// Whether a node gets containers, as people say. A node without one gets them.
+/// An operator's restriction on scheduling replicas to a node.
 package enum NodeSchedule: String, StoredValue {
-    /// It gets no new ones.
+    /// The node gets no new replicas.
     case cordoned
-    /// It gets no new ones, and those that it has move to other nodes.
+    /// The node gets no new replicas, and its existing ones move to other nodes.
     case draining
 }
 
-/// Why a node cannot run containers, as it reports itself.
+/// A node's report that it cannot run containers.
 package struct NodeTrouble: StoredValue {
     package var reason: String
-    /// Seconds since 1970, by the clock of the node.
+    /// When the problem was reported, in seconds since 1970 on the node's clock.
     package var since: Int64
 
     package init(reason: String, since: Int64) {
@@ -42,7 +42,7 @@ extension StorePort {
     /// Whether an operator ran `sctl cluster forget` for the node.
     package func isForgotten(_ node: String) -> Bool { entry(node, in: Tables.nodeInfo)?.isTombstone ?? false }
 
-    /// Why a node that is there gets no new containers, in words: `ctr-02 is cordoned`.
+    /// Explains why a live node gets no new replicas, such as `ctr-02 is cordoned`; nil if it does get them.
     package func reasonAgainst(_ node: String) -> String? {
         if let schedule = schedule(of: node) { return "\(node) is \(schedule.rawValue)" }
         return trouble(of: node).map { "\(node) cannot run containers: \($0.reason)" }

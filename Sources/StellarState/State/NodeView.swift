@@ -2,16 +2,16 @@ package import StellarAPI
 package import StellarCore
 import SwiftProtobuf
 
-/// One node of the cluster as this one sees it: its state in gossip, and whether a call to it failed.
+/// This node's view of a cluster member: its gossip state, and whether a call to it failed.
 package struct NodeView: Sendable, Hashable {
     package enum Status: String, Sendable, Hashable, CaseIterable {
         case alive, suspect, dead, left
-        /// It is alive in gossip, and does not respond to calls.
+        /// The node is alive in gossip but does not respond to API calls.
         case unreachable
-        /// Gossip does not know it.
+        /// The node is not in the gossip member list.
         case unknown
 
-        /// Why a node with this status is not alive, in words.
+        /// Explains this status to the user.
         fileprivate var reason: String {
             switch self {
             case .alive, .unreachable: ""
@@ -23,54 +23,55 @@ package struct NodeView: Sendable, Hashable {
         }
     }
 
-    /// A daemon that is replaced by a later version is away for seconds, and its containers go on. One that left and
-    /// does not come back has likely been shut down with its machine.
+    /// How long a node that left still counts as present. A daemon restart takes seconds and its containers keep
+    /// running, while a longer absence usually means that the machine was shut down.
     package static let leaveGrace = Duration.seconds(60)
 
     package var id: String
-    /// `host:port` of its API; empty where it announces none.
+    /// The API address as `host:port`; empty if the node announces none.
     package var address: String
     package var labels: Labels
     package var status: Status
-    /// Why a call to it failed, in words.
+    /// The error of a failed call to the node.
     private var failure: String?
-    /// Ago.
+    /// How long ago the node was last known to be alive.
     package var lastSeen: Duration
-    /// `host:port` of the gossip of a second live node with this name.
+    /// The gossip address of another live node that uses the same name.
     package var conflict: String?
-    /// `host:port` of its gossip.
+    /// The node's gossip address, as `host:port`.
     var gossipAddress: String
     package var isSelf: Bool
     /// See ``NodeAnnouncement/isUnfit``.
     package var isUnfit = false
 
-    /// Why it is not alive, or did not do its share, in words.
+    /// Explains why the node is down or could not do its part of a command.
     package var reason: String {
         failure ?? (isUnfit && status == .alive ? "it cannot write to its disk" : status.reason)
     }
 
-    /// Whether a call to it may succeed.
+    /// Whether this is another node that is worth calling.
     package var isReachable: Bool { !isSelf && !address.isEmpty && (status == .alive || status == .suspect) }
 
-    /// Whether it can do its share of a command now, as far as is known.
+    /// Whether the node is expected to be able to take part in a command.
     package var isAvailable: Bool { isSelf || isReachable }
 
-    /// Whether it gets containers that it does not have yet. One that did not respond to a ping is likely to be dead soon.
+    /// Whether new replicas may be placed on the node. Suspect nodes are excluded, because they are likely to be
+    /// declared dead soon.
     package var takesContainers: Bool { isSelf || (isReachable && status == .alive && !isUnfit) }
 
-    /// Whether it is one of all nodes: a node that left is not.
+    /// Whether the node is still a cluster member, which a node that left is not.
     package var belongs: Bool { status != .left || isSelf }
 
-    /// All nodes: this one first, the others by name.
+    /// All nodes: this one first, then the others by name.
     ///
-    /// - Parameter own: This node, with all its labels.
+    /// - Parameter own: This node, including labels that did not fit into its gossip metadata.
     package static func all(_ members: [ClusterMember], own: Node) -> [NodeView] {
         let views = members.sorted { $0.name < $1.name }.map { NodeView($0, own: own) }
         let mine = views.filter(\.isSelf)
         return (mine.isEmpty ? [itself(own)] : mine) + views.filter { !$0.isSelf }
     }
 
-    /// This node, whatever gossip says of it.
+    /// This node, regardless of its state in gossip.
     static func itself(_ own: Node) -> NodeView {
         NodeView(ClusterMember(name: own.id, address: "", isSelf: true), own: own)
     }
@@ -102,37 +103,37 @@ package struct NodeView: Sendable, Hashable {
         return view
     }
 
-    /// A node that a record or a command names, and that gossip does not know.
+    /// A node that is named in a record or command but is not in the gossip member list.
     package static func unknown(_ id: String) -> NodeView {
         NodeView(id, .unknown, isSelf: false)
     }
 
-    /// Why there is nothing from it now, in words:
-    /// `ctr-02 is dead (it does not respond to pings), last seen 3 minutes ago`.
+    /// Describes the node's state to the user, such as `ctr-02 is dead (it does not respond to pings), last seen 3
+    /// minutes ago`.
     package var standing: String {
         let ago = lastSeen < .seconds(1) ? "just now" : "\(RelativeTime.format(lastSeen)) ago"
         let seen = status == .dead || status == .left ? ", last seen \(ago)" : ""
         return "\(id) is \(status.rawValue)\(reason.isEmpty ? "" : " (\(reason))")\(seen)"
     }
 
-    /// What there is to say of a replica of the node while it is dead or unreachable.
+    /// The status message for a replica on this node while the node is down.
     package var whatWaits: String { "it waits for \(id): \(standing)" }
 
-    /// The node after it responded to a call, whatever gossip says.
+    /// A copy marked as alive, for a node that has just responded to a call.
     package var responding: NodeView {
         var view = self
         view.status = .alive
         return view
     }
 
-    /// The node after a call failed to which any node responds.
+    /// A copy marked as unreachable, for a node that did not respond to a call.
     package func unanswered(_ why: String) -> NodeView {
         var view = without(why)
         if status == .alive { view.status = .unreachable }
         return view
     }
 
-    /// The node after it did not do its share, for a reason that may be its own.
+    /// A copy that records why the node failed its part of a command, without changing its status.
     package func without(_ why: String) -> NodeView {
         var view = self
         view.failure = why

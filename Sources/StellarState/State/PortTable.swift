@@ -1,35 +1,36 @@
 package import StellarCore
 package import StellarNet
 
-/// Which service has which port of the nodes: a value, made from what should run.
+/// The published ports of all services, derived from the desired state.
 package struct PortTable: Sendable {
     package struct Entry: Sendable, Hashable {
         package var app: String
-        /// `app.service`
+        /// The service, as `app.service`.
         package var service: String
         package var port: PublishedPort
         package var mode: PublishedPort.Mode
         /// The nodes that run a replica.
         package var nodes: Set<String>
-        /// Where replicas of a former form listen, by their numbers.
+        /// The container ports of replicas still on an older revision, by replica number.
         var formerPorts: [Int: UInt16] = [:]
 
-        /// Whether it would get what the parts of the proxy send to each other: then it could lead Caddy anywhere.
+        /// Whether the port is one that the proxy uses internally. A service on such a port could redirect Caddy's
+        /// traffic.
         var isReserved: Bool { port.ports.overlaps(PortTable.reserved) }
 
-        /// Whether the two need one port on one node.
+        /// Whether both entries need the same port on the same node.
         func collides(with other: Entry) -> Bool {
             port.mayOverlap(other.port)
                 && (mode == .mesh || other.mode == .mesh || !nodes.isDisjoint(with: other.nodes))
         }
     }
 
-    /// The ports that the parts of the proxy use among themselves. Only root can open them, and few services have one.
+    /// The ports that the proxy's components use internally. Only root can bind them, and few services need them.
     package static let reserved: ClosedRange<UInt16> = 920...980
 
-    /// Those of older apps first.
+    /// The accepted ports, oldest app first.
     package private(set) var entries: [Entry] = []
-    /// Ports that the proxy has, or an older app: the two were created on both sides of a split.
+    /// Ports that are reserved or belong to an older app. Two apps can claim one port during a network partition.
     package private(set) var refused: [(entry: Entry, holder: String)] = []
 
     package init(_ apps: some Collection<DesiredApp>) {
@@ -65,11 +66,11 @@ package struct PortTable: Sendable {
         }
     }
 
-    /// The ports that a node should have, with the containers behind them.
+    /// The port forwards that a node should have.
     ///
     /// - Parameters:
-    ///   - all: The replicas that take requests, by `app.service`.
-    ///   - own: Those of the node itself.
+    ///   - all: The serving replicas of all nodes, by `app.service`.
+    ///   - own: The serving replicas on `node`.
     package func forwards(on node: String, all: [String: [Replica]], own: [String: [Replica]]) -> [(Entry, PortForward)]
     {
         entries.filter { $0.mode == .mesh || $0.nodes.contains(node) }.map { entry in
@@ -86,9 +87,9 @@ package struct PortTable: Sendable {
 // MARK: Before an app is created
 
 extension PortTable {
-    /// What other apps have of a node's ports, for the placement of an app: it goes to nodes where its own are free.
+    /// The host-mode ports in use on each node, so that placement can avoid conflicts.
     ///
-    /// - Parameter app: One that does not count: it is about to be placed.
+    /// - Parameter app: The app being placed, whose own ports are left out.
     package static func taken(
         by apps: some Collection<DesiredApp>,
         without app: String?
@@ -102,11 +103,11 @@ extension PortTable {
         return taken
     }
 
-    /// Why an app cannot have its ports, whichever nodes it is placed on; nil if it can.
+    /// An error message if the app's ports would conflict on any node; otherwise nil.
     ///
     /// - Parameters:
-    ///   - apps: All that should run.
-    ///   - front: The ports of the proxy, which every node has while an app has an http endpoint.
+    ///   - apps: All apps in the cluster.
+    ///   - front: The proxy's ports, which every node uses as soon as any app has an HTTP endpoint.
     package static func objection(to app: App, among apps: some Collection<DesiredApp>, front: [UInt16]) -> String? {
         let others = PortTable(apps.filter { $0.app.name != app.name }).entries
         let own = entries(app.services, of: DesiredApp(app: app, assignment: Assignment(), createdAt: 0))
@@ -115,7 +116,7 @@ extension PortTable {
                 return "port \(entry.port) of \(entry.service): the ports \(reserved.lowerBound) to "
                     + "\(reserved.upperBound) are the proxy's; use another one"
             }
-            // It has no nodes yet, so only ports of mode mesh collide.
+            // The app is not placed yet, so only mesh-mode ports can collide.
             for other in others where entry.collides(with: other) {
                 return "port \(entry.port) of \(entry.service) is published by \(other.service); use another one"
             }
@@ -133,17 +134,18 @@ extension PortTable {
 }
 
 extension App {
-    /// Whether the proxy serves a part of the app.
+    /// Whether the app has an HTTP endpoint.
     package var hasHost: Bool { firstHost != nil }
 
-    /// A host that the proxy serves for the app.
+    /// The host name of the app's first HTTP endpoint.
     fileprivate var firstHost: String? {
         services.lazy.flatMap(\.endpoints).first { $0.protocol == .http }.map { $0.host ?? "" }
     }
 }
 
 extension DesiredApp {
-    /// Of two apps that want the same the older one has it, on all nodes alike.
+    /// Orders apps by age, identically on all nodes. If two apps want the same port or host name, the older one gets
+    /// it.
     package static func isOlder(_ one: DesiredApp, _ other: DesiredApp) -> Bool {
         (one.createdAt, one.app.name) < (other.createdAt, other.app.name)
     }

@@ -1,10 +1,10 @@
 import Synchronization
 
-/// What does not work on this node: every part of the daemon registers what it has to say.
+/// Collects this node's current problems from the subsystems that register with it.
 package final class Problems: Sendable {
     /// What a problem affects.
     package enum Area: Sendable, Hashable {
-        /// Containers that run, or are about to: who creates an app is warned.
+        /// Problems that affect containers. They are shown as warnings to users who deploy an app.
         case containers
         case node
     }
@@ -15,12 +15,12 @@ package final class Problems: Sendable {
 
     package init() {}
 
-    /// - Parameter source: The problems at the moment it is called, each in one line.
+    /// - Parameter source: Returns the subsystem's current problems, one line each.
     package func register(_ area: Area, _ source: @escaping Source) {
         sources.withLock { $0.append((area, source)) }
     }
 
-    /// All problems of an area, or of all, in the order in which their parts were registered.
+    /// The current problems in one area or in all, in registration order.
     package func current(_ area: Area? = nil) async -> [String] {
         var problems: [String] = []
         for source in sources.withLock({ $0 }) where area == nil || source.area == area {

@@ -1,60 +1,60 @@
 package import StellarCore
 package import StellarNet
 
-/// What the proxy serves: a value, made from what should run and what runs.
+/// The HTTP proxy's routing table, derived from the apps and their running replicas.
 package struct ProxyRoutes: Sendable, Hashable {
-    /// What requests ask for: a host, and the start of a path.
+    /// The host name and path prefix that a route matches.
     package struct Place: Sendable, Hashable, Comparable, CustomStringConvertible {
-        /// In lower case, `*.` in front for a wildcard.
+        /// In lower case. A wildcard starts with `*.`.
         package var host: String
-        /// `/api`; empty for all paths.
+        /// A prefix such as `/api`; empty matches all paths.
         package var path = ""
 
         var isWildcard: Bool { host.hasPrefix("*.") }
         package var description: String { host + path }
 
-        /// The order in which the proxy compares a request with them: host names before wildcards, long paths before short ones.
+        /// The proxy's matching order: exact hosts before wildcards, and long paths before short ones.
         package static func < (left: Self, right: Self) -> Bool {
             (left.isWildcard ? 1 : 0, left.host, -left.path.utf8.count, left.path)
                 < (right.isWildcard ? 1 : 0, right.host, -right.path.utf8.count, right.path)
         }
     }
 
-    /// What an app has the proxy do with such requests.
+    /// The settings and backends for one host and path.
     package struct Route: Sendable, Hashable {
         package var app: String
-        /// `app.service` of each service behind it.
+        /// The services behind the route, as `app.service`.
         package var services: [String]
-        /// Of the first of its endpoints.
+        /// The settings of the route's first endpoint.
         package var options: Endpoint.HTTP
-        /// Empty while no replica runs.
+        /// Empty while no replica is serving.
         package var backends: [ProxyTarget] = []
     }
 
     /// An endpoint behind a route.
     private struct Source: Sendable {
-        /// `app.service`
+        /// The service, as `app.service`.
         var service: String
         var port: UInt16
-        /// Where replicas of a former form listen, by their numbers.
+        /// The ports of replicas still on an older revision, by replica number.
         var formerPorts: [Int: UInt16]
     }
 
     package private(set) var routes: [Place: Route] = [:]
-    /// The app of each host.
+    /// The app that owns each host name.
     package private(set) var holders: [String: String] = [:]
     /// The apps that have a route, oldest first.
     package private(set) var apps: [String] = []
     private var sources: [Place: [Source]] = [:]
-    /// By `app.service`.
+    /// The routes that lead to each `app.service`.
     private var places: [String: Set<Place>] = [:]
-    /// Hosts that an app asks for and another one has: the older app keeps it.
+    /// Host names that an app requested but an older app already owns.
     package private(set) var refused: [(host: String, app: String, holder: String)] = []
 
     package static func == (left: ProxyRoutes, right: ProxyRoutes) -> Bool { left.routes == right.routes }
     package func hash(into hasher: inout Hasher) { hasher.combine(routes) }
 
-    /// - Parameter replicas: those that take requests, by `app.service`.
+    /// - Parameter replicas: The serving replicas, by `app.service`.
     package init(_ apps: some Collection<DesiredApp>, replicas: [String: [Replica]] = [:]) {
         for desired in apps.sorted(by: DesiredApp.isOlder) {
             let app = desired.app.name
@@ -113,9 +113,10 @@ package struct ProxyRoutes: Sendable, Hashable {
     /// The app that serves a host name, directly or through a wildcard.
     package func app(serving host: String) -> String? { holders[host] ?? holders["*" + host.drop { $0 != "." }] }
 
-    /// Hosts with `"tls": true` get the certificates that people added, also those of a wildcard, instead of ordered ones.
+    /// Uses uploaded certificates, including wildcards, instead of ACME for the hosts with `"tls": true` that they
+    /// cover.
     ///
-    /// - Parameter added: files with certificate and key, by host.
+    /// - Parameter added: The path of the file with the certificate and key, by host.
     package mutating func use(added: [String: String]) {
         for (place, route) in routes where route.options.tls && route.options.certificate == .automatic {
             guard let path = added[place.host] ?? added["*" + place.host.drop { $0 != "." }] else { continue }
@@ -123,7 +124,8 @@ package struct ProxyRoutes: Sendable, Hashable {
         }
     }
 
-    /// A host and path whose endpoints differ in their settings. The proxy would use one of them, perhaps that without a password.
+    /// Finds a host and path whose endpoints have different settings. The proxy could use only one of them, which might
+    /// skip a password.
     package static func placeWithTwoSettings(of app: App) -> Place? {
         var known: [Place: Endpoint.HTTP] = [:]
         for endpoint in app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
@@ -134,13 +136,13 @@ package struct ProxyRoutes: Sendable, Hashable {
         return nil
     }
 
-    /// The app that has a host of this app already.
+    /// Finds a host name of `app` that another app already owns.
     ///
-    /// - Parameter apps: all that should run.
+    /// - Parameter apps: All apps in the cluster.
     package static func holder(of app: App, among apps: some Collection<DesiredApp>) -> (host: String, app: String)? {
         let others = apps.filter { $0.app.name != app.name }
         var holders = ProxyRoutes(others).holders
-        // A rollout can go back to a former form, and the older app would get the host.
+        // Include the revisions that a rollout could roll back to, because the older app would then take the host back.
         for form in others.flatMap({ $0.rollout?.former ?? [] }) {
             for endpoint in form.app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
                 guard let host = endpoint.host?.lowercased(), holders[host] == nil else { continue }
@@ -172,7 +174,7 @@ extension ProxyRoutes {
         certificates == other.certificates && listed.elementsEqual(other.listed) { $0 == $1 }
     }
 
-    /// Where the certificates of hosts are from, if not from a public authority.
+    /// The certificate source of each host that does not use a public CA.
     package var certificates: [String: Endpoint.HTTP.Certificate] {
         var certificates: [String: Endpoint.HTTP.Certificate] = [:]
         for (place, route) in routes.sorted(by: { $0.key < $1.key })
@@ -185,14 +187,15 @@ extension ProxyRoutes {
     /// The hosts that are served by HTTPS.
     package var secure: Set<String> { Set(routes.filter { $0.value.options.tls }.keys.map(\.host)) }
 
-    /// The hosts with a certificate of a public authority. Names below a wildcard are not known before a client asks for them.
+    /// The hosts that need a certificate from a public CA. Wildcards are excluded, because their names are unknown
+    /// until a client connects.
     package var publicHosts: Set<String> {
         secure.subtracting(certificates.keys).filter { !$0.hasPrefix("*.") && !PrivateDomain.contains($0) }
     }
 }
 
 extension Endpoint.HTTP {
-    /// Whether it has settings apart from TLS, which needs no route of its own.
+    /// Whether the endpoint needs its own route in Caddy's configuration. TLS settings alone do not.
     var needsRoute: Bool {
         var other = self
         (other.tls, other.certificate) = (false, .automatic)
@@ -202,12 +205,12 @@ extension Endpoint.HTTP {
     /// Whether the settings can deny a request. Directives count, because they may contain authentication.
     package var restrictsAccess: Bool { !users.isEmpty || !directives.isEmpty }
 
-    /// ``limits`` as a number of bytes: `10MB`.
+    /// The request body limit in bytes, parsed from ``limits`` (such as `10MB`).
     package var maximumBodyBytes: UInt64? { limits.isEmpty ? nil : try? HumanSize.parse(limits) }
 }
 
 extension Service {
-    /// The port at which this form of a service takes the requests of a later form's endpoint.
+    /// The port on which this revision of the service serves an endpoint of a newer revision.
     fileprivate func port(for later: Endpoint) -> UInt16? {
         endpoints.first {
             $0.protocol == .http && $0.host == later.host && $0.http?.path ?? "" == later.http?.path ?? ""

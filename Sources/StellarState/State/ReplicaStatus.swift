@@ -1,7 +1,7 @@
 package import StellarCore
 import StellarStore
 
-/// What a slot does, as its node reports it.
+/// The status of a replica, as its node publishes it in the store.
 package struct ReplicaStatus: StoredValue {
     package struct Port: Sendable, Hashable, Codable {
         package var service: String
@@ -19,23 +19,23 @@ package struct ReplicaStatus: StoredValue {
     /// Seconds since 1970.
     package var startedAt: Int64 = 0
     package var restarts = 0
-    /// For the next start of the daemon; nil is 0.
+    /// The number of restarts since the process last ran stably; nil means 0. A restarted daemon continues from it.
     package var restartsInARow: Int?
-    /// For the next start of the daemon: the id of the process that ended last; nil if no process has ended.
+    /// The id of the process that exited most recently, so that a restarted daemon can recognize it.
     package var endedPID: UInt32?
-    /// For the next start of the daemon: its process ended for good; nil is false.
+    /// True if the process has exited and will not be restarted; otherwise nil.
     package var isOver: Bool?
     package var reason = ""
-    /// The last lines that its process printed before it ended; nil is none.
+    /// The last lines of output before the process exited.
     package var output: [String]?
-    /// When it is started again, in seconds since 1970; nil if that is not planned.
+    /// When the next restart is due, in seconds since 1970; nil if none is scheduled.
     package var nextTry: Int64?
-    /// What checks show; nil where nothing checks it.
+    /// The result of the health checks; nil if the replica has none.
     package var health: Reported<Health>?
-    /// What the checks say that failed; nil is nothing.
+    /// The output of the failing health check.
     package var healthReason: String?
     package var endpoints: [Port] = []
-    /// What it is, or is about to be, made from.
+    /// The hash of the spec that the replica is running or about to run.
     package var specification: SpecificationHash?
 
     package init(_ status: SlotStatus, endpoints: [Endpoint], specification: SpecificationHash? = nil) {
@@ -56,7 +56,7 @@ package struct ReplicaStatus: StoredValue {
     /// The state and its reason: `failed: it ended with status 1`.
     package var summary: String { reason.isEmpty ? state.rawValue : "\(state.rawValue): \(reason)" }
 
-    /// As others find it; nil unless it runs.
+    /// The replica's entry for the ``ServiceDirectory``; nil unless it is running and has an address.
     package var replica: Replica? {
         guard state == .known(.running), let address = address.flatMap({ IPv4Address($0) }) else { return nil }
         var replica = Replica(address: address, endpoints: endpoints, startedAt: startedAt, pid: pid)

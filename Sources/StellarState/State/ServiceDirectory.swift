@@ -3,21 +3,22 @@ package import StellarNet
 import StellarStore
 import Synchronization
 
-/// A replica whose process runs, as its node reports it.
+/// A running replica that DNS, the proxy and published ports can route to.
 package struct Replica: Sendable, Hashable {
     package var address: IPv4Address
     package var endpoints: [ReplicaStatus.Port] = []
-    /// Since when it runs, in seconds since 1970.
+    /// The start time, in seconds since 1970.
     package var startedAt: Int64 = 0
-    /// Its process, on its node.
+    /// The process id on the replica's node.
     package var pid: UInt32 = 0
-    /// Whether it takes new requests. One that does not is found by its own name alone.
+    /// Whether the replica accepts new requests. If not, its own DNS name resolves to it but its service's name does
+    /// not.
     package var isServing = true
-    /// Whether ports of nodes lead to it.
+    /// Whether the replica's service has published ports.
     package var isPublished = false
-    /// How long its requests may take to end when it stops. Only its own node knows it.
+    /// How long requests in flight may take when the replica stops. Only its own node knows this value.
     package var drainTimeout = Service.defaultDrainTimeout
-    /// Which replica of its service it is, in ``ServiceDirectory/serving(_:on:)``.
+    /// The replica number. It is only set in the results of ``ServiceDirectory/serving(_:on:)``.
     package var number = 0
 
     package init(
@@ -41,26 +42,26 @@ package struct Replica: Sendable, Hashable {
     }
 }
 
-/// Where the services of the cluster are: the running replicas of all nodes, and the DNS records that people made.
+/// Service discovery: the running replicas of all nodes, and the DNS records that users added.
 ///
-/// It is the one source of the nameserver's zone, the proxy's routes and the published ports. A change costs what it changes: ten
-/// thousand replicas of other services make no difference to the one that moves.
+/// The nameserver, the proxy and published ports all read from it. Updates are incremental, so their cost does not
+/// depend on the number of other replicas.
 package final class ServiceDirectory: Sendable {
     private struct State {
-        /// By name in lower case.
+        /// The records that users added, by name in lower case.
         var made: [String: [Record]] = [:]
-        /// By node, this one among them.
+        /// The replicas of every node, including this one.
         var replicas: [String: [ContainerID: Replica]] = [:]
-        /// Nodes whose replicas do not count at the moment.
+        /// Nodes that are down. Their replicas are not served.
         var unavailable: Set<String> = []
-        /// Replicas on unavailable nodes that count anyway.
+        /// Replicas that are still served although their node is down.
         var kept: Set<Location> = []
-        /// Processes that are about to end, by node, until their node reports so.
+        /// Processes that are shutting down, by node, until their node reports the exit.
         var ending: [String: [ContainerID: Ending]] = [:]
 
         /// The replicas that take requests, by `app.service`.
         var serving: [String: [Place: Replica]] = [:]
-        /// The services that changed since a reader asked last.
+        /// The services that changed since each reader last asked.
         var changed: [Reader: Set<String>] = [:]
 
         func counts(_ id: ContainerID, on node: String) -> Bool {
@@ -72,7 +73,7 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// A replica that is on its way from one node to another may be on both.
+    /// The node is part of the key, because a replica that is moving can run on two nodes.
     private struct Place: Hashable {
         var number: Int
         var node: String
@@ -84,7 +85,7 @@ package final class ServiceDirectory: Sendable {
         package var node: String
     }
 
-    /// What follows the replicas, beside the zone.
+    /// The consumers of ``takeChanges(for:)``.
     package enum Reader {
         case routes, ports
     }
@@ -94,11 +95,11 @@ package final class ServiceDirectory: Sendable {
         var reportLimit: ContinuousClock.Instant
     }
 
-    /// A node reports within moments that a process ends. Where no report arrives, as this node's disk is full, the slot may run
-    /// again by now, most likely at the same address.
+    /// How long to wait for a node to report an announced exit. If no report arrives, for example because this node's
+    /// disk is full, the replica has probably restarted at the same address and is served again.
     package static let reportLimit = Duration.seconds(30)
 
-    /// What the nameserver serves.
+    /// The DNS zone that the nameserver serves.
     package let zone: LiveZone
     private let state = Mutex(State())
     private let store: any StorePort
@@ -115,12 +116,14 @@ package final class ServiceDirectory: Sendable {
 
     // MARK: Replicas
 
-    /// - Parameter replica: nil when its process does not run.
+    /// Adds, updates or removes a replica.
+    ///
+    /// - Parameter replica: nil if the replica is not running.
     package func set(_ id: ContainerID, on node: String, _ replica: Replica?) {
         state.withLock { state in
             guard state.replicas[node]?[id] != replica else { return }
             state.replicas[node, default: [:]][id] = replica
-            // What is said of a process does not hold for the next one.
+            // A new process clears the previous one's shutdown mark.
             if let ending = state.ending[node]?[id], ending.pid != replica?.pid { state.ending[node]?[id] = nil }
             guard state.counts(id, on: node) else { return }
             let isEnding = replica.map { state.isEnding($0, id, on: node) } ?? false
@@ -128,7 +131,7 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// A replica's process is about to end: it loses its names, and gets no new requests from here.
+    /// Marks a replica's process as shutting down, which removes it from DNS and stops new requests from this node.
     package func setEnding(
         _ id: ContainerID,
         on node: String,
@@ -142,7 +145,7 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// Processes whose end was not reported in time count again.
+    /// Serves replicas again whose exit was not reported within ``reportLimit``.
     package func restoreUnreported(now: ContinuousClock.Instant) {
         state.withLock { state in
             for (node, processes) in state.ending {
@@ -157,7 +160,7 @@ package final class ServiceDirectory: Sendable {
 
     package func replica(_ id: ContainerID, on node: String) -> Replica? { state.withLock { $0.replicas[node]?[id] } }
 
-    /// The addresses of all running replicas of an app, also of those that take no requests.
+    /// The addresses of all running replicas of an app, including those that are not serving.
     package func addresses(of app: String) -> [IPv4Address] {
         state.withLock { $0.replicas.values.joined().compactMap { $0.key.app == app ? $0.value.address : nil } }
     }
@@ -222,12 +225,12 @@ package final class ServiceDirectory: Sendable {
         return stream
     }
 
-    /// The services whose replicas changed since the reader's last call, as `app.service`; none at its first.
+    /// The services whose replicas changed since the reader's last call, as `app.service`. The first call returns none.
     package func takeChanges(for reader: Reader) -> Set<String> {
         state.withLock { $0.changed.updateValue([], forKey: reader) ?? [] }
     }
 
-    /// The replicas that take requests, by `app.service`: of some services or of all, on one node or on all.
+    /// The serving replicas by `app.service`, optionally limited to some services or to one node.
     package func serving(_ services: [String]? = nil, on node: String? = nil) -> [String: [Replica]] {
         state.withLock { state in
             (services ?? Array(state.serving.keys)).reduce(into: [:]) { serving, service in
@@ -236,7 +239,7 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// The names of an app's services, which exist also while no replica runs; none where the app was deleted.
+    /// Sets an app's service names, which exist in DNS even while no replica runs. Pass none for a deleted app.
     package func setServices(_ names: [String], of app: String) {
         let names = names.map { ContainerID(app: app, service: $0, replica: 0).serviceDNSName }
         zone.change { $0.setServices(names, of: app) }
@@ -254,7 +257,7 @@ package final class ServiceDirectory: Sendable {
         return names.filter { !refresh($0) }
     }
 
-    /// Applies changes of the store until cancelled.
+    /// Follows changes to DNS records and subnets until cancelled.
     package func run() async {
         async let subnets: Void = { for await _ in networkChanges { loadSubnets() } }()
         for await news in changes {
@@ -266,19 +269,20 @@ package final class ServiceDirectory: Sendable {
         await subnets
     }
 
-    /// Which addresses containers can have: those of the nodes' subnets. Others in the same network may be of real hosts.
+    /// Tells the zone which addresses can belong to containers. The rest of the cluster's network may be used by real
+    /// hosts.
     private func loadSubnets() {
         let subnets = store.subnetClaims.map(\.subnet)
         zone.change { $0.subnets = subnets }
     }
 
-    /// Applies what the store has of a name now.
+    /// Reloads the records of a name from the store.
     ///
-    /// - Returns: whether it can be decoded.
+    /// - Returns: False if the stored value is malformed.
     @discardableResult
     private func refresh(_ name: String) -> Bool {
         state.withLock { state in
-            // In the lock: two at a time must not leave the older of what they saw.
+            // Read inside the lock, so that concurrent calls cannot leave the older value in place.
             let records = store.get(name, from: Tables.dnsRecords)
             state.made[name.lowercased()] = records
             zone.change { _ = $0.set(records ?? [], of: .name(name.lowercased())) }
@@ -286,16 +290,17 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// Replaces all records of a name. What people make has precedence over a replica's record of the same name.
+    /// Replaces all records of a name. Records added by users take precedence over a replica's records of the same
+    /// name.
     package func replace(_ name: String, with records: [Record]) async throws {
         let key = name.lowercased()
         try await store.write([Tables.dnsRecords.put(records.isEmpty ? nil : records, at: key)])
         refresh(key)
     }
 
-    /// Removes the records of one type, or of every type, of exactly this name; none is fine.
+    /// Removes a name's records of one type or of all types, if there are any.
     ///
-    /// - Throws: FailedPrecondition for the name of a container, whose records go with it.
+    /// - Throws: FailedPrecondition for a replica's name, whose records exist as long as the replica does.
     package func remove(_ type: Record.Kind?, name: String) async throws {
         let key = name.lowercased()
         let (made, isReplica) = state.withLock { ($0.made[key], Self.ofReplicas($0)[key] != nil) }
@@ -313,14 +318,14 @@ package final class ServiceDirectory: Sendable {
 
     // MARK: Lists
 
-    /// All records, by name, the replicas' own names after the services'.
+    /// All records, sorted by name.
     package func records() -> [Record] {
         state.withLock { state in
             state.made.merging(Self.ofReplicas(state)) { made, _ in made }.sorted { $0.key < $1.key }.flatMap(\.value)
         }
     }
 
-    /// The records of exactly this name, in any case.
+    /// The records of this name, ignoring case.
     package func records(of name: String) -> [Record] {
         let key = name.lowercased()
         return state.withLock { $0.made[key] ?? Self.ofReplicas($0)[key] ?? [] }
@@ -328,7 +333,7 @@ package final class ServiceDirectory: Sendable {
 
     private static func ofReplicas(_ state: State) -> [String: [Record]] {
         var byName: [String: [Record]] = [:]
-        // A replica that is on its way from one node to another may be on both.
+        // A replica that is moving can run on two nodes.
         let all = state.replicas.flatMap { node, replicas in
             replicas.filter { state.counts($0.key, on: node) }.map { (id: $0.key, node: node, replica: $0.value) }
         }
@@ -341,7 +346,7 @@ package final class ServiceDirectory: Sendable {
     }
 }
 
-/// Why the nameserver's records cannot be changed.
+/// An invalid change to the nameserver's records.
 struct NameserverError: DomainError {
     var code: ErrorCode
     var message: String

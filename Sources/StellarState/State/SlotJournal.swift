@@ -1,7 +1,7 @@
 package import StellarCore
 package import StellarStorage
 
-/// The journal of the slots, in SQLite, on this node alone.
+/// Records unfinished replica operations in this node's local database, for crash recovery.
 package struct SlotJournal: Sendable {
     package var database: Database
 
@@ -14,14 +14,14 @@ package struct SlotJournal: Sendable {
             var journal: [ContainerID: SlotOperation] = [:]
             for entry in try Journal(connection).entries() {
                 guard let id = ContainerID(entry.subject) else { continue }
-                // An operation of a later version is treated as the one that assumes least.
+                // Treat an unknown operation from a newer release as a replacement, which is always safe.
                 journal[id] = SlotOperation(rawValue: entry.operation) ?? .replace
             }
             return journal
         }
     }
 
-    /// Writes what is about to be done, beside whatever else the transaction writes.
+    /// Records operations as part of an existing transaction.
     package static func begin(_ operations: [ContainerID: SlotOperation], _ connection: Connection) throws {
         for (id, operation) in operations.sorted(by: { $0.key < $1.key }) {
             try Journal(connection).begin(Journal.Entry(subject: id.description, operation: operation.rawValue))
@@ -34,7 +34,8 @@ package struct SlotJournal: Sendable {
 
     package func begin(_ id: ContainerID, _ operation: SlotOperation) async throws { try await begin([id: operation]) }
 
-    /// Lazy: an entry that a crash brings back is only looked at again.
+    /// Removes a replica's entry without a flush. If a crash brings the entry back, the replica is only inspected
+    /// again.
     package func finish(_ id: ContainerID) async throws {
         try await database.write(durability: .lazy) { try Journal($0).finish(id.description) }
     }

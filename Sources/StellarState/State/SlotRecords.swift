@@ -1,12 +1,12 @@
 import StellarCore
 
-/// The nameserver's records of a replica: A, TXT and one SRV per endpoint under its own name, and the same
-/// without TXT under the name of its service.
+/// Builds a replica's DNS records: A, TXT and one SRV per endpoint under its own name, and the same without TXT under
+/// its service's name.
 enum SlotRecords {
     static func all(of id: ContainerID, _ replica: Replica, on node: String) -> [Record] {
         let own = records(of: id, replica, on: node)
         guard replica.isServing else { return own }
-        // The targets of SRV records stay the replicas' own names.
+        // SRV records still point to the replica's own name.
         let shared = own.filter { $0.type != .txt }.map { record in
             var record = record
             record.name = id.serviceDNSName

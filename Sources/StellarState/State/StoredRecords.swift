@@ -1,8 +1,8 @@
 import FoundationEssentials
 package import StellarCore
 
-/// The stored form of a name's records, as the original had it: a JSON array with the numbers of the
-/// wire's enum, options as an Any whose value is JSON in base64.
+/// Encodes DNS records in the original Stellar's format: a JSON array with numeric record types, and SRV options as a
+/// protobuf `Any` that holds base64-encoded JSON.
 package enum StoredRecords {
     static let optionsType = "stellar.io/services/nameserver/types.SRVOptions"
 

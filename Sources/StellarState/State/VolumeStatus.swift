@@ -1,11 +1,11 @@
 package import StellarCore
 import StellarStore
 
-/// A volume, as its node reports it.
+/// The status of a volume, as its node publishes it in the store.
 package struct VolumeStatus: StoredValue {
-    /// Seconds since 1970, both.
+    /// In seconds since 1970, like ``usedAt``.
     package var createdAt: Int64
-    /// When a container was last made with it; nil: never.
+    /// When a container was last created with the volume; nil if never.
     package var usedAt: Int64?
     /// True if the volume belongs to a service that needs the role admin, otherwise nil. The mark outlives the app.
     package var needsAdmin: Bool?
@@ -17,13 +17,13 @@ package struct VolumeStatus: StoredValue {
     }
 }
 
-/// A volume on one of the nodes that have it.
+/// One node's copy of a volume.
 package struct NodeVolume: Sendable, Hashable {
     package var id: VolumeID
     package var node: String
     package var fact: VolumeStatus
 
-    /// Checks a requester against the volume's mark.
+    /// Throws if the volume needs the role admin and the requester does not have it.
     package func checkAccess(by requester: Requester) throws(Cause) {
         guard fact.needsAdmin == true else { return }
         try requester.requireAdmin(because: "volume \(id) on \(node) has the data of a privileged service")
@@ -31,7 +31,8 @@ package struct NodeVolume: Sendable, Hashable {
 }
 
 extension StorePort {
-    /// The volumes of a node; nil: of all nodes. By id, and then the one with the newest data first.
+    /// The volumes of one node, or of all nodes if `node` is nil. Sorted by id, then with the most recently used copy
+    /// first.
     package func volumes(of node: String? = nil) -> [NodeVolume] {
         let all = node.map { rows(in: Tables.volumes, under: $0) } ?? rows(in: Tables.volumes)
         return all.map { NodeVolume(id: $0.key.child, node: $0.key.parent, fact: $0.value) }.sorted { left, right in
@@ -40,7 +41,7 @@ extension StorePort {
         }
     }
 
-    /// The nodes that have the volumes of an app, the one with the newest data first.
+    /// The nodes that have a copy of each of an app's volumes, with the most recently used copy first.
     package func homes(of app: String) -> [VolumeID: [String]] {
         Dictionary(grouping: volumes().filter { $0.id.replica.app == app && !$0.id.isOfImage }, by: \.id)
             .mapValues { $0.map(\.node) }
