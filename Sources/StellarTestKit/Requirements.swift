@@ -86,6 +86,11 @@ extension Requirement {
         await succeeds("/usr/bin/python3", ["-c", "import grpc, grpc_tools"])
     }
 
+    /// Python with a JSON Schema validator.
+    package static let jsonschema = Requirement("jsonschema", remedy: "apt-get install python3-jsonschema") {
+        await succeeds("/usr/bin/python3", ["-c", "import jsonschema"])
+    }
+
     /// The load generator of nghttp2.
     package static let h2load = Requirement("h2load", remedy: "apt-get install nghttp2-client") { finds(["h2load"]) }
 

@@ -36,6 +36,12 @@ struct RawClientTests {
         return request
     }
 
+    /// A request with a spec, whose service has these additional members.
+    private static func spec(_ members: String) -> Request {
+        let service = #"{"name": "web", "image": "127.0.0.1:1/never:pulled", \#(members)}"#
+        return .with { ($0.name, $0.spec) = ("raw", #"{"name": "raw", "services": [\#(service)]}"#) }
+    }
+
     private static func endpoint(_ change: (inout RuntimeEndpoint) -> Void) -> Request {
         request { request in
             var endpoint = RuntimeEndpoint()
@@ -66,8 +72,8 @@ struct RawClientTests {
         (request { $0.services[0].replicas = .max }, "services[0].replicas: "),
         (request { $0.services[0].process.env = ["NOVALUE"] }, "services[0].process.env[0]: "),
         (request { $0.services[0].process.args = ["a\u{0}b"] }, "services[0].process.args[0]: "),
-        (request { $0.services[0].process.workdir = "relative" }, "services[0].process.workdir: "),
-        (request { $0.services[0].capabilities.add = ["CAP_NONE_SUCH"] }, "services[0].capabilities.add[0]: "),
+        (spec(#""process": {"workdir": "relative"}"#), "services[0].process.workdir: "),
+        (spec(#""capabilities": {"add": ["CAP_NONE_SUCH"]}"#), "services[0].capabilities.add[0]: "),
         (
             request {
                 $0.services[0].mounts = [
@@ -78,10 +84,10 @@ struct RawClientTests {
             },
             "services[0].mounts[0].destination: "
         ),
-        (request { $0.services[0].restartPolicy.condition = .UNRECOGNIZED(9) }, "services[0].restart"),
-        (request { $0.services[0].healthCheck.kind = .UNRECOGNIZED(9) }, "services[0].health_check"),
-        (request { $0.services[0].stopGracePeriod.seconds = -1 }, "services[0].stop_grace_period: "),
-        (request { $0.services[0].stopGracePeriod.seconds = .max }, "services[0].stop_grace_period: "),
+        (spec(#""restart": {"condition": "9"}"#), "services[0].restart"),
+        (spec(#""health_check": {"type": "9"}"#), "services[0].health_check"),
+        (spec(#""stop_grace_period": "-1s""#), "services[0].stop_grace_period: "),
+        (spec(#""stop_grace_period": "9223372036854775807s""#), "services[0].stop_grace_period: "),
         (endpoint { $0.port = 0 }, "services[0].endpoints[0].port: "),
         (endpoint { $0.port = 70_000 }, "services[0].endpoints[0].port: "),
         (endpoint { $0.protocol = .UNRECOGNIZED(7) }, "services[0].endpoints[0].protocol: "),
@@ -113,7 +119,7 @@ struct RawClientTests {
                 }
                 // A response lists all errors, not only the first.
                 let many = Self.request {
-                    $0.name = ""; $0.services[0].image = ""; $0.services[0].process.workdir = "x"
+                    $0.name = ""; $0.services[0].image = ""; $0.services[0].process.env = ["x"]
                 }
                 let error = await #expect(throws: RPCError.self) {
                     try await client.application.create(many) { _ in }

@@ -27,14 +27,17 @@ struct RequestCheckTests {
     }
 
     @Test func durationsBeyondTheirRangeAreNamed() throws {
+        func problem(seconds: Int64, nanos: Int32) throws -> String? {
+            let request = ClusterConvergeRequest.with { ($0.limit.seconds, $0.limit.nanos) = (seconds, nanos) }
+            return try self.problem(request, StellarMethods.Cluster.converge)
+        }
         let seconds = Google_Protobuf_Duration.maximumSeconds
-        #expect(try problem(app { $0.stopGracePeriod.seconds = seconds }) == nil)
-        #expect(try problem(app { $0.stopGracePeriod.seconds = -seconds }) == nil)
-        #expect(try problem(app { $0.stopGracePeriod.nanos = -999_999_999 }) == nil)
+        #expect(try problem(seconds: seconds, nanos: 0) == nil)
+        #expect(try problem(seconds: -seconds, nanos: 0) == nil)
+        #expect(try problem(seconds: 0, nanos: -999_999_999) == nil)
         let wrong: [(Int64, Int32)] = [(seconds + 1, 0), (.max, .max), (.min, 0), (0, 1_000_000_000), (1, -1), (-1, 1)]
         for (seconds, nanos) in wrong {
-            let request = app { ($0.stopGracePeriod.seconds, $0.stopGracePeriod.nanos) = (seconds, nanos) }
-            #expect(try problem(request)?.hasPrefix("services[0].stop_grace_period: is no duration") == true)
+            #expect(try problem(seconds: seconds, nanos: nanos)?.hasPrefix("limit: is no duration") == true)
         }
     }
 

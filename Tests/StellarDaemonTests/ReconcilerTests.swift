@@ -546,7 +546,7 @@ struct ReconcilerTests {
                 #expect(node.host.things.isEmpty)
                 #expect(daemon.directory.hasName("demo.web.stellar"))
                 let app = try await daemon.view.application("demo")
-                #expect(app.services.isEmpty && app.definition.services.map(\.replicas) == [0])
+                #expect(app.services.isEmpty && app.definition.decodedSpec?.services.map(\.replicas) == [0])
                 #expect(try await daemon.view.why("demo").first?.contains("demo.web has 0 replicas") == true)
                 let error = await #expect(throws: AppError.self) {
                     try await daemon.apps.restarts.restart("demo") { _ in }

@@ -13,3 +13,19 @@ import StellarRPC
     let copy = try? App(request: ApplicationCreateRequest(app))
     require(copy == app, "an app is the same after a conversion to a message and back")
 }
+
+/// The JSON of an app or a service, as a request carries it and as it is stored.
+@Sendable func fuzzSpec(_ input: [UInt8]) {
+    var request = ApplicationCreateRequest()
+    request.spec = String(decoding: input, as: UTF8.self)
+    var message = RuntimeService()
+    message.spec = request.spec
+    if let service = try? Service(message) {
+        require(message.decodedSpec == service, "the decoder for stored services accepts every valid service")
+    }
+    guard let stored = request.decodedSpec else { return }
+    require(ApplicationCreateRequest(stored).decodedSpec == stored, "a stored app is the same after it is stored again")
+    request.name = stored.name
+    guard let app = try? App(request: request) else { return }
+    require(app == stored, "both decoders give the same app")
+}

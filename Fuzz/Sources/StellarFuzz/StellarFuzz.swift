@@ -22,6 +22,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "response": fuzzResponse,
     "request": fuzzRequest,
     "scenario": fuzzScenario,
+    "spec": fuzzSpec,
     "store": fuzzStore,
     "stream": fuzzStream,
     "text": fuzzText,

@@ -49,11 +49,16 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of the app. With spec, it must be the name in the spec.
   public var name: String = String()
 
+  /// The original Stellar's way to describe an app, with fewer settings than spec. Leave both empty if spec is set.
   public var labels: [String] = []
 
   public var services: [RuntimeService] = []
+
+  /// The app file (Docs/AppFile.md): JSON of at most 2 MiB and 50,000 values.
+  public var spec: String = String()
 
   /// Changes an app that exists without a deploy: tags keep their digests, and finished jobs do not run again.
   public var keepImages: Bool = false
@@ -170,8 +175,7 @@ public nonisolated struct ApplicationApp: Sendable {
   /// Clears the value of `createdAt`. Subsequent reads from it will return its default value.
   public mutating func clearCreatedAt() {self._createdAt = nil}
 
-  /// In the response of Get: the request of a Create of this app. Its services are those of the app file, where
-  /// those above are containers.
+  /// Only in the response of Get: a request that creates this app. Its spec is the app file.
   public var definition: ApplicationCreateRequest {
     get {_definition ?? ApplicationCreateRequest()}
     set {_definition = newValue}
@@ -610,7 +614,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -622,6 +626,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 2: try { try decoder.decodeRepeatedStringField(value: &self.labels) }()
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.services) }()
       case 100: try { try decoder.decodeSingularBoolField(value: &self.keepImages) }()
+      case 101: try { try decoder.decodeSingularStringField(value: &self.spec) }()
       default: break
       }
     }
@@ -640,6 +645,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if self.keepImages != false {
       try visitor.visitSingularBoolField(value: self.keepImages, fieldNumber: 100)
     }
+    if !self.spec.isEmpty {
+      try visitor.visitSingularStringField(value: self.spec, fieldNumber: 101)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -647,6 +655,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.name != rhs.name {return false}
     if lhs.labels != rhs.labels {return false}
     if lhs.services != rhs.services {return false}
+    if lhs.spec != rhs.spec {return false}
     if lhs.keepImages != rhs.keepImages {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true

@@ -122,7 +122,7 @@ public nonisolated struct PeerAppResolveRequest: Sendable {
 
   public var image: String = String()
 
-  /// As in stellar.services.runtime.v1.Service.
+  /// As in the app file.
   public var pullPolicy: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -195,57 +195,6 @@ public nonisolated struct RadiantServer: @unchecked Sendable {
   /// Clears the value of `proxyFailTimeout`. Subsequent reads from it will return its default value.
   public mutating func clearProxyFailTimeout() {_uniqueStorage()._proxyFailTimeout = nil}
 
-  /// Not in the original.
-  public var stripPath: Bool {
-    get {_storage._stripPath}
-    set {_uniqueStorage()._stripPath = newValue}
-  }
-
-  /// http, https, h2c; empty: http.
-  public var upstream: String {
-    get {_storage._upstream}
-    set {_uniqueStorage()._upstream = newValue}
-  }
-
-  public var headers: Dictionary<String,String> {
-    get {_storage._headers}
-    set {_uniqueStorage()._headers = newValue}
-  }
-
-  /// The bcrypt hash of the password, by user.
-  public var basicAuth: Dictionary<String,String> {
-    get {_storage._basicAuth}
-    set {_uniqueStorage()._basicAuth = newValue}
-  }
-
-  public var compress: Bool {
-    get {_storage._compress}
-    set {_uniqueStorage()._compress = newValue}
-  }
-
-  /// With tls: a certificate of the node's own authority.
-  public var `internal`: Bool {
-    get {_storage._internal}
-    set {_uniqueStorage()._internal = newValue}
-  }
-
-  /// With tls: files of the nodes.
-  public var certificate: String {
-    get {_storage._certificate}
-    set {_uniqueStorage()._certificate = newValue}
-  }
-
-  public var key: String {
-    get {_storage._key}
-    set {_uniqueStorage()._key = newValue}
-  }
-
-  /// Directives of a Caddyfile.
-  public var caddy: [String] {
-    get {_storage._caddy}
-    set {_uniqueStorage()._caddy = newValue}
-  }
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -307,7 +256,7 @@ nonisolated extension RadiantHealthCheck: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension RadiantServer: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Server"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}host\0\u{1}path\0\u{1}tls\0\u{1}policy\0\u{1}timeouts\0\u{1}upstreams\0\u{3}health_check\0\u{3}insecure_skip_verify\0\u{1}preset\0\u{3}proxy_upstream_headers\0\u{1}limits\0\u{3}proxy_try_duration\0\u{3}proxy_fail_timeout\0\u{4}W\u{1}strip_path\0\u{1}upstream\0\u{1}headers\0\u{3}basic_auth\0\u{1}compress\0\u{1}internal\0\u{1}certificate\0\u{1}key\0\u{1}caddy\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}host\0\u{1}path\0\u{1}tls\0\u{1}policy\0\u{1}timeouts\0\u{1}upstreams\0\u{3}health_check\0\u{3}insecure_skip_verify\0\u{1}preset\0\u{3}proxy_upstream_headers\0\u{1}limits\0\u{3}proxy_try_duration\0\u{3}proxy_fail_timeout\0")
 
   fileprivate class _StorageClass {
     var _host: String = String()
@@ -323,15 +272,6 @@ nonisolated extension RadiantServer: SwiftProtobuf.Message, SwiftProtobuf._Messa
     var _limits: String = String()
     var _proxyTryDuration: SwiftProtobuf.Google_Protobuf_Duration? = nil
     var _proxyFailTimeout: SwiftProtobuf.Google_Protobuf_Duration? = nil
-    var _stripPath: Bool = false
-    var _upstream: String = String()
-    var _headers: Dictionary<String,String> = [:]
-    var _basicAuth: Dictionary<String,String> = [:]
-    var _compress: Bool = false
-    var _internal: Bool = false
-    var _certificate: String = String()
-    var _key: String = String()
-    var _caddy: [String] = []
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -355,15 +295,6 @@ nonisolated extension RadiantServer: SwiftProtobuf.Message, SwiftProtobuf._Messa
       _limits = source._limits
       _proxyTryDuration = source._proxyTryDuration
       _proxyFailTimeout = source._proxyFailTimeout
-      _stripPath = source._stripPath
-      _upstream = source._upstream
-      _headers = source._headers
-      _basicAuth = source._basicAuth
-      _compress = source._compress
-      _internal = source._internal
-      _certificate = source._certificate
-      _key = source._key
-      _caddy = source._caddy
     }
   }
 
@@ -395,15 +326,6 @@ nonisolated extension RadiantServer: SwiftProtobuf.Message, SwiftProtobuf._Messa
         case 11: try { try decoder.decodeSingularStringField(value: &_storage._limits) }()
         case 12: try { try decoder.decodeSingularMessageField(value: &_storage._proxyTryDuration) }()
         case 13: try { try decoder.decodeSingularMessageField(value: &_storage._proxyFailTimeout) }()
-        case 100: try { try decoder.decodeSingularBoolField(value: &_storage._stripPath) }()
-        case 101: try { try decoder.decodeSingularStringField(value: &_storage._upstream) }()
-        case 102: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &_storage._headers) }()
-        case 103: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &_storage._basicAuth) }()
-        case 104: try { try decoder.decodeSingularBoolField(value: &_storage._compress) }()
-        case 105: try { try decoder.decodeSingularBoolField(value: &_storage._internal) }()
-        case 106: try { try decoder.decodeSingularStringField(value: &_storage._certificate) }()
-        case 107: try { try decoder.decodeSingularStringField(value: &_storage._key) }()
-        case 108: try { try decoder.decodeRepeatedStringField(value: &_storage._caddy) }()
         default: break
         }
       }
@@ -455,33 +377,6 @@ nonisolated extension RadiantServer: SwiftProtobuf.Message, SwiftProtobuf._Messa
       try { if let v = _storage._proxyFailTimeout {
         try visitor.visitSingularMessageField(value: v, fieldNumber: 13)
       } }()
-      if _storage._stripPath != false {
-        try visitor.visitSingularBoolField(value: _storage._stripPath, fieldNumber: 100)
-      }
-      if !_storage._upstream.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._upstream, fieldNumber: 101)
-      }
-      if !_storage._headers.isEmpty {
-        try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: _storage._headers, fieldNumber: 102)
-      }
-      if !_storage._basicAuth.isEmpty {
-        try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: _storage._basicAuth, fieldNumber: 103)
-      }
-      if _storage._compress != false {
-        try visitor.visitSingularBoolField(value: _storage._compress, fieldNumber: 104)
-      }
-      if _storage._internal != false {
-        try visitor.visitSingularBoolField(value: _storage._internal, fieldNumber: 105)
-      }
-      if !_storage._certificate.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._certificate, fieldNumber: 106)
-      }
-      if !_storage._key.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._key, fieldNumber: 107)
-      }
-      if !_storage._caddy.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._caddy, fieldNumber: 108)
-      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -504,15 +399,6 @@ nonisolated extension RadiantServer: SwiftProtobuf.Message, SwiftProtobuf._Messa
         if _storage._limits != rhs_storage._limits {return false}
         if _storage._proxyTryDuration != rhs_storage._proxyTryDuration {return false}
         if _storage._proxyFailTimeout != rhs_storage._proxyFailTimeout {return false}
-        if _storage._stripPath != rhs_storage._stripPath {return false}
-        if _storage._upstream != rhs_storage._upstream {return false}
-        if _storage._headers != rhs_storage._headers {return false}
-        if _storage._basicAuth != rhs_storage._basicAuth {return false}
-        if _storage._compress != rhs_storage._compress {return false}
-        if _storage._internal != rhs_storage._internal {return false}
-        if _storage._certificate != rhs_storage._certificate {return false}
-        if _storage._key != rhs_storage._key {return false}
-        if _storage._caddy != rhs_storage._caddy {return false}
         return true
       }
       if !storagesAreEqual {return false}

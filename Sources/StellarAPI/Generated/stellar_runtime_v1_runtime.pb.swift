@@ -348,7 +348,7 @@ public nonisolated struct RuntimeProcess: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Absent means 0, unless `user` is given.
+  /// If both are absent, the process runs as the image's user.
   public var uid: UInt32 {
     get {_uid ?? 0}
     set {_uid = newValue}
@@ -371,16 +371,6 @@ public nonisolated struct RuntimeProcess: Sendable {
 
   public var env: [String] = []
 
-  /// NAME, NAME:GROUP, UID or UID:GID, names looked up in the image.
-  public var user: String = String()
-
-  public var workdir: String = String()
-
-  /// Replace the image's entrypoint and command; `args` replaces both.
-  public var entrypoint: [String] = []
-
-  public var command: [String] = []
-
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -401,28 +391,6 @@ public nonisolated struct RuntimeMount: Sendable {
   public var destination: String = String()
 
   public var options: [String] = []
-
-  /// The node makes a missing source directory of a bind mount, also where the image has none at the destination.
-  public var create: Bool = false
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-/// A folder of a replica that outlives its containers.
-public nonisolated struct RuntimeVolume: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var name: String = String()
-
-  public var destination: String = String()
-
-  public var readOnly: Bool = false
-
-  public var subpath: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -471,349 +439,6 @@ public nonisolated struct RuntimePlacementPreference: Sendable {
   public var labels: Dictionary<String,String> = [:]
 
   public var replicas: UInt64 = 0
-
-  /// Ours: keys of node labels to spread the replicas over, and the most that one node may run (0 is no limit).
-  public var spread: [String] = []
-
-  public var maxReplicasPerNode: UInt64 = 0
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeResources: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Thousandths of a CPU; 0 is no limit.
-  public var cpuMillis: UInt64 = 0
-
-  /// Bytes; 0 is no limit.
-  public var memory: UInt64 = 0
-
-  /// Processes and threads; 0 is no limit.
-  public var pids: UInt64 = 0
-
-  /// -1000 to 1000, see proc(5).
-  public var oomScoreAdj: Int32 {
-    get {_oomScoreAdj ?? 0}
-    set {_oomScoreAdj = newValue}
-  }
-  /// Returns true if `oomScoreAdj` has been explicitly set.
-  public var hasOomScoreAdj: Bool {self._oomScoreAdj != nil}
-  /// Clears the value of `oomScoreAdj`. Subsequent reads from it will return its default value.
-  public mutating func clearOomScoreAdj() {self._oomScoreAdj = nil}
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-
-  fileprivate var _oomScoreAdj: Int32? = nil
-}
-
-/// A limit of getrlimit(2).
-/// A port of the nodes that leads to the replicas.
-public nonisolated struct RuntimePublishedPort: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// [PLACE:]PORTS:CONTAINER-PORTS[/PROTOCOL], such as 8080:80
-  public var port: String = String()
-
-  /// host, mesh; empty: host for a service with a node, else mesh.
-  public var mode: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeUlimit: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// In lower case, without RLIMIT_.
-  public var name: String = String()
-
-  /// The greatest number is no limit.
-  public var soft: UInt64 = 0
-
-  public var hard: UInt64 = 0
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-}
-
-public nonisolated struct RuntimeRestartPolicy: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var condition: RuntimeRestartPolicy.Condition = .always
-
-  /// Restarts in a row before giving up; 0 is without end.
-  public var maxRetries: UInt32 = 0
-
-  public var delay: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_delay ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_delay = newValue}
-  }
-  /// Returns true if `delay` has been explicitly set.
-  public var hasDelay: Bool {self._delay != nil}
-  /// Clears the value of `delay`. Subsequent reads from it will return its default value.
-  public mutating func clearDelay() {self._delay = nil}
-
-  public var maxDelay: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_maxDelay ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_maxDelay = newValue}
-  }
-  /// Returns true if `maxDelay` has been explicitly set.
-  public var hasMaxDelay: Bool {self._maxDelay != nil}
-  /// Clears the value of `maxDelay`. Subsequent reads from it will return its default value.
-  public mutating func clearMaxDelay() {self._maxDelay = nil}
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public nonisolated enum Condition: SwiftProtobuf.Enum, Swift.CaseIterable {
-    public typealias RawValue = Int
-    case always // = 0
-    case onFailure // = 1
-    case never // = 2
-    case UNRECOGNIZED(Int)
-
-    public init() {
-      self = .always
-    }
-
-    public init?(rawValue: Int) {
-      switch rawValue {
-      case 0: self = .always
-      case 1: self = .onFailure
-      case 2: self = .never
-      default: self = .UNRECOGNIZED(rawValue)
-      }
-    }
-
-    public var rawValue: Int {
-      switch self {
-      case .always: return 0
-      case .onFailure: return 1
-      case .never: return 2
-      case .UNRECOGNIZED(let i): return i
-      }
-    }
-
-    // The compiler won't synthesize support with the UNRECOGNIZED case.
-    public static let allCases: [RuntimeRestartPolicy.Condition] = [
-      .always,
-      .onFailure,
-      .never,
-    ]
-
-  }
-
-  public init() {}
-
-  fileprivate var _delay: SwiftProtobuf.Google_Protobuf_Duration? = nil
-  fileprivate var _maxDelay: SwiftProtobuf.Google_Protobuf_Duration? = nil
-}
-
-/// How replicas change to a new form of their service. Absent fields have the default values of the app file.
-public nonisolated struct RuntimeUpdatePolicy: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var maxParallel: UInt32 = 0
-
-  /// start_first, stop_first
-  public var order: String = String()
-
-  public var minHealthyTime: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_minHealthyTime ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_minHealthyTime = newValue}
-  }
-  /// Returns true if `minHealthyTime` has been explicitly set.
-  public var hasMinHealthyTime: Bool {self._minHealthyTime != nil}
-  /// Clears the value of `minHealthyTime`. Subsequent reads from it will return its default value.
-  public mutating func clearMinHealthyTime() {self._minHealthyTime = nil}
-
-  public var progressDeadline: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_progressDeadline ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_progressDeadline = newValue}
-  }
-  /// Returns true if `progressDeadline` has been explicitly set.
-  public var hasProgressDeadline: Bool {self._progressDeadline != nil}
-  /// Clears the value of `progressDeadline`. Subsequent reads from it will return its default value.
-  public mutating func clearProgressDeadline() {self._progressDeadline = nil}
-
-  /// rollback, pause, continue
-  public var onFailure: String = String()
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
-
-  fileprivate var _minHealthyTime: SwiftProtobuf.Google_Protobuf_Duration? = nil
-  fileprivate var _progressDeadline: SwiftProtobuf.Google_Protobuf_Duration? = nil
-}
-
-public nonisolated struct RuntimeHealthCheck: @unchecked Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var kind: RuntimeHealthCheck.Kind {
-    get {_storage._kind}
-    set {_uniqueStorage()._kind = newValue}
-  }
-
-  public var command: [String] {
-    get {_storage._command}
-    set {_uniqueStorage()._command = newValue}
-  }
-
-  public var port: UInt32 {
-    get {_storage._port}
-    set {_uniqueStorage()._port = newValue}
-  }
-
-  public var path: String {
-    get {_storage._path}
-    set {_uniqueStorage()._path = newValue}
-  }
-
-  public var interval: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_storage._interval ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_uniqueStorage()._interval = newValue}
-  }
-  /// Returns true if `interval` has been explicitly set.
-  public var hasInterval: Bool {_storage._interval != nil}
-  /// Clears the value of `interval`. Subsequent reads from it will return its default value.
-  public mutating func clearInterval() {_uniqueStorage()._interval = nil}
-
-  public var timeout: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_storage._timeout ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_uniqueStorage()._timeout = newValue}
-  }
-  /// Returns true if `timeout` has been explicitly set.
-  public var hasTimeout: Bool {_storage._timeout != nil}
-  /// Clears the value of `timeout`. Subsequent reads from it will return its default value.
-  public mutating func clearTimeout() {_uniqueStorage()._timeout = nil}
-
-  public var startPeriod: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_storage._startPeriod ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_uniqueStorage()._startPeriod = newValue}
-  }
-  /// Returns true if `startPeriod` has been explicitly set.
-  public var hasStartPeriod: Bool {_storage._startPeriod != nil}
-  /// Clears the value of `startPeriod`. Subsequent reads from it will return its default value.
-  public mutating func clearStartPeriod() {_uniqueStorage()._startPeriod = nil}
-
-  public var retries: UInt32 {
-    get {_storage._retries}
-    set {_uniqueStorage()._retries = newValue}
-  }
-
-  public var startInterval: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_storage._startInterval ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_uniqueStorage()._startInterval = newValue}
-  }
-  /// Returns true if `startInterval` has been explicitly set.
-  public var hasStartInterval: Bool {_storage._startInterval != nil}
-  /// Clears the value of `startInterval`. Subsequent reads from it will return its default value.
-  public mutating func clearStartInterval() {_uniqueStorage()._startInterval = nil}
-
-  /// Of HTTP_GET: headers of the request, healthy statuses such as 200-299, a text of the body.
-  public var headers: Dictionary<String,String> {
-    get {_storage._headers}
-    set {_uniqueStorage()._headers = newValue}
-  }
-
-  public var status: String {
-    get {_storage._status}
-    set {_uniqueStorage()._status = newValue}
-  }
-
-  public var body: String {
-    get {_storage._body}
-    set {_uniqueStorage()._body = newValue}
-  }
-
-  /// Of GRPC; empty is the whole server.
-  public var service: String {
-    get {_storage._service}
-    set {_uniqueStorage()._service = newValue}
-  }
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public nonisolated enum Kind: SwiftProtobuf.Enum, Swift.CaseIterable {
-    public typealias RawValue = Int
-    case exec // = 0
-    case tcpConnect // = 1
-    case httpGet // = 2
-    case grpc // = 3
-
-    /// No check, not even the image's own.
-    case none // = 4
-    case UNRECOGNIZED(Int)
-
-    public init() {
-      self = .exec
-    }
-
-    public init?(rawValue: Int) {
-      switch rawValue {
-      case 0: self = .exec
-      case 1: self = .tcpConnect
-      case 2: self = .httpGet
-      case 3: self = .grpc
-      case 4: self = .none
-      default: self = .UNRECOGNIZED(rawValue)
-      }
-    }
-
-    public var rawValue: Int {
-      switch self {
-      case .exec: return 0
-      case .tcpConnect: return 1
-      case .httpGet: return 2
-      case .grpc: return 3
-      case .none: return 4
-      case .UNRECOGNIZED(let i): return i
-      }
-    }
-
-    // The compiler won't synthesize support with the UNRECOGNIZED case.
-    public static let allCases: [RuntimeHealthCheck.Kind] = [
-      .exec,
-      .tcpConnect,
-      .httpGet,
-      .grpc,
-      .none,
-    ]
-
-  }
-
-  public init() {}
-
-  fileprivate var _storage = _StorageClass.defaultInstance
-}
-
-public nonisolated struct RuntimeCapabilities: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  public var add: [String] = []
-
-  public var drop: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -924,6 +549,7 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   fileprivate var _storage = _StorageClass.defaultInstance
 }
 
+/// The original Stellar's description of a service. It gets no new settings: those exist only in the app file's JSON.
 public nonisolated struct RuntimeService: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -1007,7 +633,7 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   /// Clears the value of `placementPreference`. Subsequent reads from it will return its default value.
   public mutating func clearPlacementPreference() {_uniqueStorage()._placementPreference = nil}
 
-  /// Absent means true; restart_policy, where present, decides.
+  /// Absent means true.
   public var restart: Bool {
     get {_storage._restart ?? false}
     set {_uniqueStorage()._restart = newValue}
@@ -1017,193 +643,11 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   /// Clears the value of `restart`. Subsequent reads from it will return its default value.
   public mutating func clearRestart() {_uniqueStorage()._restart = nil}
 
-  public var resources: RuntimeResources {
-    get {_storage._resources ?? RuntimeResources()}
-    set {_uniqueStorage()._resources = newValue}
-  }
-  /// Returns true if `resources` has been explicitly set.
-  public var hasResources: Bool {_storage._resources != nil}
-  /// Clears the value of `resources`. Subsequent reads from it will return its default value.
-  public mutating func clearResources() {_uniqueStorage()._resources = nil}
-
-  public var restartPolicy: RuntimeRestartPolicy {
-    get {_storage._restartPolicy ?? RuntimeRestartPolicy()}
-    set {_uniqueStorage()._restartPolicy = newValue}
-  }
-  /// Returns true if `restartPolicy` has been explicitly set.
-  public var hasRestartPolicy: Bool {_storage._restartPolicy != nil}
-  /// Clears the value of `restartPolicy`. Subsequent reads from it will return its default value.
-  public mutating func clearRestartPolicy() {_uniqueStorage()._restartPolicy = nil}
-
-  public var healthCheck: RuntimeHealthCheck {
-    get {_storage._healthCheck ?? RuntimeHealthCheck()}
-    set {_uniqueStorage()._healthCheck = newValue}
-  }
-  /// Returns true if `healthCheck` has been explicitly set.
-  public var hasHealthCheck: Bool {_storage._healthCheck != nil}
-  /// Clears the value of `healthCheck`. Subsequent reads from it will return its default value.
-  public mutating func clearHealthCheck() {_uniqueStorage()._healthCheck = nil}
-
-  public var readOnly: Bool {
-    get {_storage._readOnly}
-    set {_uniqueStorage()._readOnly = newValue}
-  }
-
-  public var capabilities: RuntimeCapabilities {
-    get {_storage._capabilities ?? RuntimeCapabilities()}
-    set {_uniqueStorage()._capabilities = newValue}
-  }
-  /// Returns true if `capabilities` has been explicitly set.
-  public var hasCapabilities: Bool {_storage._capabilities != nil}
-  /// Clears the value of `capabilities`. Subsequent reads from it will return its default value.
-  public mutating func clearCapabilities() {_uniqueStorage()._capabilities = nil}
-
-  public var privileged: Bool {
-    get {_storage._privileged}
-    set {_uniqueStorage()._privileged = newValue}
-  }
-
-  /// Time between the stop signal and SIGKILL.
-  public var stopGracePeriod: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_storage._stopGracePeriod ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_uniqueStorage()._stopGracePeriod = newValue}
-  }
-  /// Returns true if `stopGracePeriod` has been explicitly set.
-  public var hasStopGracePeriod: Bool {_storage._stopGracePeriod != nil}
-  /// Clears the value of `stopGracePeriod`. Subsequent reads from it will return its default value.
-  public mutating func clearStopGracePeriod() {_uniqueStorage()._stopGracePeriod = nil}
-
-  /// always, missing, never; empty: a registry that does not answer does not matter where a node has the image.
-  public var pullPolicy: String {
-    get {_storage._pullPolicy}
-    set {_uniqueStorage()._pullPolicy = newValue}
-  }
-
-  public var stopSignal: String {
-    get {_storage._stopSignal}
-    set {_uniqueStorage()._stopSignal = newValue}
-  }
-
-  public var hostname: String {
-    get {_storage._hostname}
-    set {_uniqueStorage()._hostname = newValue}
-  }
-
-  /// NAME=ADDRESS
-  public var extraHosts: [String] {
-    get {_storage._extraHosts}
-    set {_uniqueStorage()._extraHosts = newValue}
-  }
-
-  public var ulimits: [RuntimeUlimit] {
-    get {_storage._ulimits}
-    set {_uniqueStorage()._ulimits = newValue}
-  }
-
-  public var sysctls: Dictionary<String,String> {
-    get {_storage._sysctls}
-    set {_uniqueStorage()._sysctls = newValue}
-  }
-
-  /// Bytes of /dev/shm; 0 is the default.
-  public var shmSize: UInt64 {
-    get {_storage._shmSize}
-    set {_uniqueStorage()._shmSize = newValue}
-  }
-
-  public var init_p: Bool {
-    get {_storage._init_p}
-    set {_uniqueStorage()._init_p = newValue}
-  }
-
-  /// SOURCE[:DESTINATION[:ACCESS]]
-  public var devices: [String] {
-    get {_storage._devices}
-    set {_uniqueStorage()._devices = newValue}
-  }
-
-  public var ports: [RuntimePublishedPort] {
-    get {_storage._ports}
-    set {_uniqueStorage()._ports = newValue}
-  }
-
-  public var update: RuntimeUpdatePolicy {
-    get {_storage._update ?? RuntimeUpdatePolicy()}
-    set {_uniqueStorage()._update = newValue}
-  }
-  /// Returns true if `update` has been explicitly set.
-  public var hasUpdate: Bool {_storage._update != nil}
-  /// Clears the value of `update`. Subsequent reads from it will return its default value.
-  public mutating func clearUpdate() {_uniqueStorage()._update = nil}
-
-  /// global: one replica on each node that may run it; empty is replicated.
-  public var mode: String {
-    get {_storage._mode}
-    set {_uniqueStorage()._mode = newValue}
-  }
-
-  /// How long a node is gone before others run its replicas; 0 is never, absent the default of the app file.
-  public var lostAfter: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_storage._lostAfter ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_uniqueStorage()._lostAfter = newValue}
-  }
-  /// Returns true if `lostAfter` has been explicitly set.
-  public var hasLostAfter: Bool {_storage._lostAfter != nil}
-  /// Clears the value of `lostAfter`. Subsequent reads from it will return its default value.
-  public mutating func clearLostAfter() {_uniqueStorage()._lostAfter = nil}
-
-  /// once: a replica runs on one node at most; empty is always.
-  public var availability: String {
-    get {_storage._availability}
-    set {_uniqueStorage()._availability = newValue}
-  }
-
-  public var logging: RuntimeLogLimits {
-    get {_storage._logging ?? RuntimeLogLimits()}
-    set {_uniqueStorage()._logging = newValue}
-  }
-  /// Returns true if `logging` has been explicitly set.
-  public var hasLogging: Bool {_storage._logging != nil}
-  /// Clears the value of `logging`. Subsequent reads from it will return its default value.
-  public mutating func clearLogging() {_uniqueStorage()._logging = nil}
-
-  public var volumes: [RuntimeVolume] {
-    get {_storage._volumes}
-    set {_uniqueStorage()._volumes = newValue}
-  }
-
-  /// How long requests of the proxy may take to end before the stop signal. Absent: 10 s.
-  public var drainTimeout: SwiftProtobuf.Google_Protobuf_Duration {
-    get {_storage._drainTimeout ?? SwiftProtobuf.Google_Protobuf_Duration()}
-    set {_uniqueStorage()._drainTimeout = newValue}
-  }
-  /// Returns true if `drainTimeout` has been explicitly set.
-  public var hasDrainTimeout: Bool {_storage._drainTimeout != nil}
-  /// Clears the value of `drainTimeout`. Subsequent reads from it will return its default value.
-  public mutating func clearDrainTimeout() {_uniqueStorage()._drainTimeout = nil}
-
-  /// Which replica stays when a lost node is back: keep_replacement; empty is keep_original.
-  public var onReturn: String {
-    get {_storage._onReturn}
-    set {_uniqueStorage()._onReturn = newValue}
-  }
-
-  /// view, deploy or admin: the containers get a socket of the API with this role.
-  public var api: String {
-    get {_storage._api}
-    set {_uniqueStorage()._api = newValue}
-  }
-
-  /// Other apps reach only its endpoints and ports.
-  public var isolated: Bool {
-    get {_storage._isolated}
-    set {_uniqueStorage()._isolated = newValue}
-  }
-
-  /// auto: the containers have users of their own; empty is host.
-  public var userns: String {
-    get {_storage._userns}
-    set {_uniqueStorage()._userns = newValue}
+  /// The whole service, as JSON in the format of the app file. Responses always have it. If a request to Scheduler.Schedule
+  /// or Node.CreateContainer has it, the fields above are ignored. Application.Create takes the app's spec instead.
+  public var spec: String {
+    get {_storage._spec}
+    set {_uniqueStorage()._spec = newValue}
   }
 
   /// Set in responses only.
@@ -1227,22 +671,6 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   public init() {}
 
   fileprivate var _storage = _StorageClass.defaultInstance
-}
-
-/// How much of what a container prints its node keeps; 0 is the default.
-public nonisolated struct RuntimeLogLimits: Sendable {
-  // SwiftProtobuf.Message conformance is added in an extension below. See the
-  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
-  // methods supported on all messages.
-
-  /// Bytes of a file.
-  public var maxSize: UInt64 = 0
-
-  public var maxFiles: UInt32 = 0
-
-  public var unknownFields = SwiftProtobuf.UnknownStorage()
-
-  public init() {}
 }
 
 public nonisolated struct RuntimeCreateContainerRequest: Sendable {
@@ -1875,7 +1303,7 @@ nonisolated extension RuntimeContainerNetworkRequest: SwiftProtobuf.Message, Swi
 
 nonisolated extension RuntimeProcess: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Process"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}uid\0\u{1}gid\0\u{1}args\0\u{1}env\0\u{2}`\u{1}user\0\u{1}workdir\0\u{1}entrypoint\0\u{1}command\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}uid\0\u{1}gid\0\u{1}args\0\u{1}env\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1887,10 +1315,6 @@ nonisolated extension RuntimeProcess: SwiftProtobuf.Message, SwiftProtobuf._Mess
       case 2: try { try decoder.decodeSingularUInt32Field(value: &self._gid) }()
       case 3: try { try decoder.decodeRepeatedStringField(value: &self.args) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.env) }()
-      case 100: try { try decoder.decodeSingularStringField(value: &self.user) }()
-      case 101: try { try decoder.decodeSingularStringField(value: &self.workdir) }()
-      case 102: try { try decoder.decodeRepeatedStringField(value: &self.entrypoint) }()
-      case 103: try { try decoder.decodeRepeatedStringField(value: &self.command) }()
       default: break
       }
     }
@@ -1913,18 +1337,6 @@ nonisolated extension RuntimeProcess: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if !self.env.isEmpty {
       try visitor.visitRepeatedStringField(value: self.env, fieldNumber: 4)
     }
-    if !self.user.isEmpty {
-      try visitor.visitSingularStringField(value: self.user, fieldNumber: 100)
-    }
-    if !self.workdir.isEmpty {
-      try visitor.visitSingularStringField(value: self.workdir, fieldNumber: 101)
-    }
-    if !self.entrypoint.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.entrypoint, fieldNumber: 102)
-    }
-    if !self.command.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.command, fieldNumber: 103)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1933,10 +1345,6 @@ nonisolated extension RuntimeProcess: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if lhs._gid != rhs._gid {return false}
     if lhs.args != rhs.args {return false}
     if lhs.env != rhs.env {return false}
-    if lhs.user != rhs.user {return false}
-    if lhs.workdir != rhs.workdir {return false}
-    if lhs.entrypoint != rhs.entrypoint {return false}
-    if lhs.command != rhs.command {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1944,7 +1352,7 @@ nonisolated extension RuntimeProcess: SwiftProtobuf.Message, SwiftProtobuf._Mess
 
 nonisolated extension RuntimeMount: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Mount"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}type\0\u{1}source\0\u{2}\u{2}destination\0\u{1}options\0\u{2}_\u{1}create\0\u{c}\u{3}\u{1}")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}type\0\u{1}source\0\u{2}\u{2}destination\0\u{1}options\0\u{c}\u{3}\u{1}")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1956,7 +1364,6 @@ nonisolated extension RuntimeMount: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case 2: try { try decoder.decodeSingularStringField(value: &self.source) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.destination) }()
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.options) }()
-      case 100: try { try decoder.decodeSingularBoolField(value: &self.create) }()
       default: break
       }
     }
@@ -1975,9 +1382,6 @@ nonisolated extension RuntimeMount: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if !self.options.isEmpty {
       try visitor.visitRepeatedStringField(value: self.options, fieldNumber: 5)
     }
-    if self.create != false {
-      try visitor.visitSingularBoolField(value: self.create, fieldNumber: 100)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1986,52 +1390,6 @@ nonisolated extension RuntimeMount: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if lhs.source != rhs.source {return false}
     if lhs.destination != rhs.destination {return false}
     if lhs.options != rhs.options {return false}
-    if lhs.create != rhs.create {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeVolume: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Volume"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}destination\0\u{3}read_only\0\u{1}subpath\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.destination) }()
-      case 3: try { try decoder.decodeSingularBoolField(value: &self.readOnly) }()
-      case 4: try { try decoder.decodeSingularStringField(value: &self.subpath) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.name.isEmpty {
-      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
-    }
-    if !self.destination.isEmpty {
-      try visitor.visitSingularStringField(value: self.destination, fieldNumber: 2)
-    }
-    if self.readOnly != false {
-      try visitor.visitSingularBoolField(value: self.readOnly, fieldNumber: 3)
-    }
-    if !self.subpath.isEmpty {
-      try visitor.visitSingularStringField(value: self.subpath, fieldNumber: 4)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeVolume, rhs: RuntimeVolume) -> Bool {
-    if lhs.name != rhs.name {return false}
-    if lhs.destination != rhs.destination {return false}
-    if lhs.readOnly != rhs.readOnly {return false}
-    if lhs.subpath != rhs.subpath {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2098,7 +1456,7 @@ nonisolated extension RuntimeEndpoint: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension RuntimePlacementPreference: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlacementPreference"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}node_ids\0\u{1}labels\0\u{1}replicas\0\u{2}a\u{1}spread\0\u{3}max_replicas_per_node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}node_ids\0\u{1}labels\0\u{1}replicas\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2109,8 +1467,6 @@ nonisolated extension RuntimePlacementPreference: SwiftProtobuf.Message, SwiftPr
       case 1: try { try decoder.decodeRepeatedStringField(value: &self.nodeIds) }()
       case 2: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &self.labels) }()
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.replicas) }()
-      case 100: try { try decoder.decodeRepeatedStringField(value: &self.spread) }()
-      case 101: try { try decoder.decodeSingularUInt64Field(value: &self.maxReplicasPerNode) }()
       default: break
       }
     }
@@ -2126,12 +1482,6 @@ nonisolated extension RuntimePlacementPreference: SwiftProtobuf.Message, SwiftPr
     if self.replicas != 0 {
       try visitor.visitSingularUInt64Field(value: self.replicas, fieldNumber: 3)
     }
-    if !self.spread.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.spread, fieldNumber: 100)
-    }
-    if self.maxReplicasPerNode != 0 {
-      try visitor.visitSingularUInt64Field(value: self.maxReplicasPerNode, fieldNumber: 101)
-    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2139,432 +1489,6 @@ nonisolated extension RuntimePlacementPreference: SwiftProtobuf.Message, SwiftPr
     if lhs.nodeIds != rhs.nodeIds {return false}
     if lhs.labels != rhs.labels {return false}
     if lhs.replicas != rhs.replicas {return false}
-    if lhs.spread != rhs.spread {return false}
-    if lhs.maxReplicasPerNode != rhs.maxReplicasPerNode {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeResources: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Resources"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}cpu_millis\0\u{1}memory\0\u{1}pids\0\u{3}oom_score_adj\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularUInt64Field(value: &self.cpuMillis) }()
-      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.memory) }()
-      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.pids) }()
-      case 4: try { try decoder.decodeSingularSInt32Field(value: &self._oomScoreAdj) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if self.cpuMillis != 0 {
-      try visitor.visitSingularUInt64Field(value: self.cpuMillis, fieldNumber: 1)
-    }
-    if self.memory != 0 {
-      try visitor.visitSingularUInt64Field(value: self.memory, fieldNumber: 2)
-    }
-    if self.pids != 0 {
-      try visitor.visitSingularUInt64Field(value: self.pids, fieldNumber: 3)
-    }
-    try { if let v = self._oomScoreAdj {
-      try visitor.visitSingularSInt32Field(value: v, fieldNumber: 4)
-    } }()
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeResources, rhs: RuntimeResources) -> Bool {
-    if lhs.cpuMillis != rhs.cpuMillis {return false}
-    if lhs.memory != rhs.memory {return false}
-    if lhs.pids != rhs.pids {return false}
-    if lhs._oomScoreAdj != rhs._oomScoreAdj {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimePublishedPort: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".PublishedPort"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}port\0\u{1}mode\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.port) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.mode) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.port.isEmpty {
-      try visitor.visitSingularStringField(value: self.port, fieldNumber: 1)
-    }
-    if !self.mode.isEmpty {
-      try visitor.visitSingularStringField(value: self.mode, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimePublishedPort, rhs: RuntimePublishedPort) -> Bool {
-    if lhs.port != rhs.port {return false}
-    if lhs.mode != rhs.mode {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeUlimit: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Ulimit"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}soft\0\u{1}hard\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
-      case 2: try { try decoder.decodeSingularUInt64Field(value: &self.soft) }()
-      case 3: try { try decoder.decodeSingularUInt64Field(value: &self.hard) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.name.isEmpty {
-      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
-    }
-    if self.soft != 0 {
-      try visitor.visitSingularUInt64Field(value: self.soft, fieldNumber: 2)
-    }
-    if self.hard != 0 {
-      try visitor.visitSingularUInt64Field(value: self.hard, fieldNumber: 3)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeUlimit, rhs: RuntimeUlimit) -> Bool {
-    if lhs.name != rhs.name {return false}
-    if lhs.soft != rhs.soft {return false}
-    if lhs.hard != rhs.hard {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeRestartPolicy: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".RestartPolicy"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}condition\0\u{3}max_retries\0\u{1}delay\0\u{3}max_delay\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularEnumField(value: &self.condition) }()
-      case 2: try { try decoder.decodeSingularUInt32Field(value: &self.maxRetries) }()
-      case 3: try { try decoder.decodeSingularMessageField(value: &self._delay) }()
-      case 4: try { try decoder.decodeSingularMessageField(value: &self._maxDelay) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if self.condition != .always {
-      try visitor.visitSingularEnumField(value: self.condition, fieldNumber: 1)
-    }
-    if self.maxRetries != 0 {
-      try visitor.visitSingularUInt32Field(value: self.maxRetries, fieldNumber: 2)
-    }
-    try { if let v = self._delay {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
-    } }()
-    try { if let v = self._maxDelay {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
-    } }()
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeRestartPolicy, rhs: RuntimeRestartPolicy) -> Bool {
-    if lhs.condition != rhs.condition {return false}
-    if lhs.maxRetries != rhs.maxRetries {return false}
-    if lhs._delay != rhs._delay {return false}
-    if lhs._maxDelay != rhs._maxDelay {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeRestartPolicy.Condition: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0ALWAYS\0\u{1}ON_FAILURE\0\u{1}NEVER\0")
-}
-
-nonisolated extension RuntimeUpdatePolicy: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".UpdatePolicy"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}max_parallel\0\u{1}order\0\u{3}min_healthy_time\0\u{3}progress_deadline\0\u{3}on_failure\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularUInt32Field(value: &self.maxParallel) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.order) }()
-      case 3: try { try decoder.decodeSingularMessageField(value: &self._minHealthyTime) }()
-      case 4: try { try decoder.decodeSingularMessageField(value: &self._progressDeadline) }()
-      case 5: try { try decoder.decodeSingularStringField(value: &self.onFailure) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if self.maxParallel != 0 {
-      try visitor.visitSingularUInt32Field(value: self.maxParallel, fieldNumber: 1)
-    }
-    if !self.order.isEmpty {
-      try visitor.visitSingularStringField(value: self.order, fieldNumber: 2)
-    }
-    try { if let v = self._minHealthyTime {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
-    } }()
-    try { if let v = self._progressDeadline {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
-    } }()
-    if !self.onFailure.isEmpty {
-      try visitor.visitSingularStringField(value: self.onFailure, fieldNumber: 5)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeUpdatePolicy, rhs: RuntimeUpdatePolicy) -> Bool {
-    if lhs.maxParallel != rhs.maxParallel {return false}
-    if lhs.order != rhs.order {return false}
-    if lhs._minHealthyTime != rhs._minHealthyTime {return false}
-    if lhs._progressDeadline != rhs._progressDeadline {return false}
-    if lhs.onFailure != rhs.onFailure {return false}
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeHealthCheck: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".HealthCheck"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}kind\0\u{1}command\0\u{1}port\0\u{1}path\0\u{1}interval\0\u{1}timeout\0\u{3}start_period\0\u{1}retries\0\u{3}start_interval\0\u{1}headers\0\u{1}status\0\u{1}body\0\u{1}service\0")
-
-  fileprivate class _StorageClass {
-    var _kind: RuntimeHealthCheck.Kind = .exec
-    var _command: [String] = []
-    var _port: UInt32 = 0
-    var _path: String = String()
-    var _interval: SwiftProtobuf.Google_Protobuf_Duration? = nil
-    var _timeout: SwiftProtobuf.Google_Protobuf_Duration? = nil
-    var _startPeriod: SwiftProtobuf.Google_Protobuf_Duration? = nil
-    var _retries: UInt32 = 0
-    var _startInterval: SwiftProtobuf.Google_Protobuf_Duration? = nil
-    var _headers: Dictionary<String,String> = [:]
-    var _status: String = String()
-    var _body: String = String()
-    var _service: String = String()
-
-      // This property is used as the initial default value for new instances of the type.
-      // The type itself is protecting the reference to its storage via CoW semantics.
-      // This will force a copy to be made of this reference when the first mutation occurs;
-      // hence, it is safe to mark this as `nonisolated(unsafe)`.
-      static nonisolated(unsafe) let defaultInstance = _StorageClass()
-
-    private init() {}
-
-    init(copying source: _StorageClass) {
-      _kind = source._kind
-      _command = source._command
-      _port = source._port
-      _path = source._path
-      _interval = source._interval
-      _timeout = source._timeout
-      _startPeriod = source._startPeriod
-      _retries = source._retries
-      _startInterval = source._startInterval
-      _headers = source._headers
-      _status = source._status
-      _body = source._body
-      _service = source._service
-    }
-  }
-
-  fileprivate mutating func _uniqueStorage() -> _StorageClass {
-    if !isKnownUniquelyReferenced(&_storage) {
-      _storage = _StorageClass(copying: _storage)
-    }
-    return _storage
-  }
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    _ = _uniqueStorage()
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      while let fieldNumber = try decoder.nextFieldNumber() {
-        // The use of inline closures is to circumvent an issue where the compiler
-        // allocates stack space for every case branch when no optimizations are
-        // enabled. https://github.com/apple/swift-protobuf/issues/1034
-        switch fieldNumber {
-        case 1: try { try decoder.decodeSingularEnumField(value: &_storage._kind) }()
-        case 2: try { try decoder.decodeRepeatedStringField(value: &_storage._command) }()
-        case 3: try { try decoder.decodeSingularUInt32Field(value: &_storage._port) }()
-        case 4: try { try decoder.decodeSingularStringField(value: &_storage._path) }()
-        case 5: try { try decoder.decodeSingularMessageField(value: &_storage._interval) }()
-        case 6: try { try decoder.decodeSingularMessageField(value: &_storage._timeout) }()
-        case 7: try { try decoder.decodeSingularMessageField(value: &_storage._startPeriod) }()
-        case 8: try { try decoder.decodeSingularUInt32Field(value: &_storage._retries) }()
-        case 9: try { try decoder.decodeSingularMessageField(value: &_storage._startInterval) }()
-        case 10: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &_storage._headers) }()
-        case 11: try { try decoder.decodeSingularStringField(value: &_storage._status) }()
-        case 12: try { try decoder.decodeSingularStringField(value: &_storage._body) }()
-        case 13: try { try decoder.decodeSingularStringField(value: &_storage._service) }()
-        default: break
-        }
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every if/case branch local when no optimizations
-      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-      // https://github.com/apple/swift-protobuf/issues/1182
-      if _storage._kind != .exec {
-        try visitor.visitSingularEnumField(value: _storage._kind, fieldNumber: 1)
-      }
-      if !_storage._command.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._command, fieldNumber: 2)
-      }
-      if _storage._port != 0 {
-        try visitor.visitSingularUInt32Field(value: _storage._port, fieldNumber: 3)
-      }
-      if !_storage._path.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._path, fieldNumber: 4)
-      }
-      try { if let v = _storage._interval {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
-      } }()
-      try { if let v = _storage._timeout {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
-      } }()
-      try { if let v = _storage._startPeriod {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 7)
-      } }()
-      if _storage._retries != 0 {
-        try visitor.visitSingularUInt32Field(value: _storage._retries, fieldNumber: 8)
-      }
-      try { if let v = _storage._startInterval {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 9)
-      } }()
-      if !_storage._headers.isEmpty {
-        try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: _storage._headers, fieldNumber: 10)
-      }
-      if !_storage._status.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._status, fieldNumber: 11)
-      }
-      if !_storage._body.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._body, fieldNumber: 12)
-      }
-      if !_storage._service.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._service, fieldNumber: 13)
-      }
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeHealthCheck, rhs: RuntimeHealthCheck) -> Bool {
-    if lhs._storage !== rhs._storage {
-      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
-        let _storage = _args.0
-        let rhs_storage = _args.1
-        if _storage._kind != rhs_storage._kind {return false}
-        if _storage._command != rhs_storage._command {return false}
-        if _storage._port != rhs_storage._port {return false}
-        if _storage._path != rhs_storage._path {return false}
-        if _storage._interval != rhs_storage._interval {return false}
-        if _storage._timeout != rhs_storage._timeout {return false}
-        if _storage._startPeriod != rhs_storage._startPeriod {return false}
-        if _storage._retries != rhs_storage._retries {return false}
-        if _storage._startInterval != rhs_storage._startInterval {return false}
-        if _storage._headers != rhs_storage._headers {return false}
-        if _storage._status != rhs_storage._status {return false}
-        if _storage._body != rhs_storage._body {return false}
-        if _storage._service != rhs_storage._service {return false}
-        return true
-      }
-      if !storagesAreEqual {return false}
-    }
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeHealthCheck.Kind: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0EXEC\0\u{1}TCP_CONNECT\0\u{1}HTTP_GET\0\u{1}GRPC\0\u{1}NONE\0")
-}
-
-nonisolated extension RuntimeCapabilities: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".Capabilities"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}add\0\u{1}drop\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeRepeatedStringField(value: &self.add) }()
-      case 2: try { try decoder.decodeRepeatedStringField(value: &self.drop) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.add.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.add, fieldNumber: 1)
-    }
-    if !self.drop.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.drop, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeCapabilities, rhs: RuntimeCapabilities) -> Bool {
-    if lhs.add != rhs.add {return false}
-    if lhs.drop != rhs.drop {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2733,7 +1657,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Service"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}image\0\u{1}runtime\0\u{1}snapshotter\0\u{1}node\0\u{1}process\0\u{1}labels\0\u{1}network\0\u{1}mounts\0\u{1}endpoints\0\u{1}replicas\0\u{3}placement_preference\0\u{1}restart\0\u{2}W\u{1}resources\0\u{3}restart_policy\0\u{3}health_check\0\u{3}read_only\0\u{1}capabilities\0\u{1}privileged\0\u{3}stop_grace_period\0\u{3}pull_policy\0\u{3}stop_signal\0\u{1}hostname\0\u{3}extra_hosts\0\u{1}ulimits\0\u{1}sysctls\0\u{3}shm_size\0\u{1}init\0\u{1}devices\0\u{1}ports\0\u{1}update\0\u{1}mode\0\u{3}lost_after\0\u{1}availability\0\u{1}logging\0\u{1}volumes\0\u{3}drain_timeout\0\u{3}on_return\0\u{1}api\0\u{1}isolated\0\u{1}userns\0\u{2}I\u{1}status\0\u{3}image_digest\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}image\0\u{1}runtime\0\u{1}snapshotter\0\u{1}node\0\u{1}process\0\u{1}labels\0\u{1}network\0\u{1}mounts\0\u{1}endpoints\0\u{1}replicas\0\u{3}placement_preference\0\u{1}restart\0\u{2}{\u{2}status\0\u{3}image_digest\0\u{1}spec\0\u{c}d\u{1}\u{1c}")
 
   fileprivate class _StorageClass {
     var _name: String = String()
@@ -2749,34 +1673,7 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
     var _replicas: UInt64? = nil
     var _placementPreference: RuntimePlacementPreference? = nil
     var _restart: Bool? = nil
-    var _resources: RuntimeResources? = nil
-    var _restartPolicy: RuntimeRestartPolicy? = nil
-    var _healthCheck: RuntimeHealthCheck? = nil
-    var _readOnly: Bool = false
-    var _capabilities: RuntimeCapabilities? = nil
-    var _privileged: Bool = false
-    var _stopGracePeriod: SwiftProtobuf.Google_Protobuf_Duration? = nil
-    var _pullPolicy: String = String()
-    var _stopSignal: String = String()
-    var _hostname: String = String()
-    var _extraHosts: [String] = []
-    var _ulimits: [RuntimeUlimit] = []
-    var _sysctls: Dictionary<String,String> = [:]
-    var _shmSize: UInt64 = 0
-    var _init_p: Bool = false
-    var _devices: [String] = []
-    var _ports: [RuntimePublishedPort] = []
-    var _update: RuntimeUpdatePolicy? = nil
-    var _mode: String = String()
-    var _lostAfter: SwiftProtobuf.Google_Protobuf_Duration? = nil
-    var _availability: String = String()
-    var _logging: RuntimeLogLimits? = nil
-    var _volumes: [RuntimeVolume] = []
-    var _drainTimeout: SwiftProtobuf.Google_Protobuf_Duration? = nil
-    var _onReturn: String = String()
-    var _api: String = String()
-    var _isolated: Bool = false
-    var _userns: String = String()
+    var _spec: String = String()
     var _status: RuntimeReplicaStatus? = nil
     var _imageDigest: String = String()
 
@@ -2802,34 +1699,7 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
       _replicas = source._replicas
       _placementPreference = source._placementPreference
       _restart = source._restart
-      _resources = source._resources
-      _restartPolicy = source._restartPolicy
-      _healthCheck = source._healthCheck
-      _readOnly = source._readOnly
-      _capabilities = source._capabilities
-      _privileged = source._privileged
-      _stopGracePeriod = source._stopGracePeriod
-      _pullPolicy = source._pullPolicy
-      _stopSignal = source._stopSignal
-      _hostname = source._hostname
-      _extraHosts = source._extraHosts
-      _ulimits = source._ulimits
-      _sysctls = source._sysctls
-      _shmSize = source._shmSize
-      _init_p = source._init_p
-      _devices = source._devices
-      _ports = source._ports
-      _update = source._update
-      _mode = source._mode
-      _lostAfter = source._lostAfter
-      _availability = source._availability
-      _logging = source._logging
-      _volumes = source._volumes
-      _drainTimeout = source._drainTimeout
-      _onReturn = source._onReturn
-      _api = source._api
-      _isolated = source._isolated
-      _userns = source._userns
+      _spec = source._spec
       _status = source._status
       _imageDigest = source._imageDigest
     }
@@ -2863,36 +1733,9 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
         case 11: try { try decoder.decodeSingularUInt64Field(value: &_storage._replicas) }()
         case 12: try { try decoder.decodeSingularMessageField(value: &_storage._placementPreference) }()
         case 13: try { try decoder.decodeSingularBoolField(value: &_storage._restart) }()
-        case 100: try { try decoder.decodeSingularMessageField(value: &_storage._resources) }()
-        case 101: try { try decoder.decodeSingularMessageField(value: &_storage._restartPolicy) }()
-        case 102: try { try decoder.decodeSingularMessageField(value: &_storage._healthCheck) }()
-        case 103: try { try decoder.decodeSingularBoolField(value: &_storage._readOnly) }()
-        case 104: try { try decoder.decodeSingularMessageField(value: &_storage._capabilities) }()
-        case 105: try { try decoder.decodeSingularBoolField(value: &_storage._privileged) }()
-        case 106: try { try decoder.decodeSingularMessageField(value: &_storage._stopGracePeriod) }()
-        case 107: try { try decoder.decodeSingularStringField(value: &_storage._pullPolicy) }()
-        case 108: try { try decoder.decodeSingularStringField(value: &_storage._stopSignal) }()
-        case 109: try { try decoder.decodeSingularStringField(value: &_storage._hostname) }()
-        case 110: try { try decoder.decodeRepeatedStringField(value: &_storage._extraHosts) }()
-        case 111: try { try decoder.decodeRepeatedMessageField(value: &_storage._ulimits) }()
-        case 112: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: &_storage._sysctls) }()
-        case 113: try { try decoder.decodeSingularUInt64Field(value: &_storage._shmSize) }()
-        case 114: try { try decoder.decodeSingularBoolField(value: &_storage._init_p) }()
-        case 115: try { try decoder.decodeRepeatedStringField(value: &_storage._devices) }()
-        case 116: try { try decoder.decodeRepeatedMessageField(value: &_storage._ports) }()
-        case 117: try { try decoder.decodeSingularMessageField(value: &_storage._update) }()
-        case 118: try { try decoder.decodeSingularStringField(value: &_storage._mode) }()
-        case 119: try { try decoder.decodeSingularMessageField(value: &_storage._lostAfter) }()
-        case 120: try { try decoder.decodeSingularStringField(value: &_storage._availability) }()
-        case 121: try { try decoder.decodeSingularMessageField(value: &_storage._logging) }()
-        case 122: try { try decoder.decodeRepeatedMessageField(value: &_storage._volumes) }()
-        case 123: try { try decoder.decodeSingularMessageField(value: &_storage._drainTimeout) }()
-        case 124: try { try decoder.decodeSingularStringField(value: &_storage._onReturn) }()
-        case 125: try { try decoder.decodeSingularStringField(value: &_storage._api) }()
-        case 126: try { try decoder.decodeSingularBoolField(value: &_storage._isolated) }()
-        case 127: try { try decoder.decodeSingularStringField(value: &_storage._userns) }()
         case 200: try { try decoder.decodeSingularMessageField(value: &_storage._status) }()
         case 201: try { try decoder.decodeSingularStringField(value: &_storage._imageDigest) }()
+        case 202: try { try decoder.decodeSingularStringField(value: &_storage._spec) }()
         default: break
         }
       }
@@ -2944,95 +1787,14 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
       try { if let v = _storage._restart {
         try visitor.visitSingularBoolField(value: v, fieldNumber: 13)
       } }()
-      try { if let v = _storage._resources {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 100)
-      } }()
-      try { if let v = _storage._restartPolicy {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
-      } }()
-      try { if let v = _storage._healthCheck {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 102)
-      } }()
-      if _storage._readOnly != false {
-        try visitor.visitSingularBoolField(value: _storage._readOnly, fieldNumber: 103)
-      }
-      try { if let v = _storage._capabilities {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 104)
-      } }()
-      if _storage._privileged != false {
-        try visitor.visitSingularBoolField(value: _storage._privileged, fieldNumber: 105)
-      }
-      try { if let v = _storage._stopGracePeriod {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 106)
-      } }()
-      if !_storage._pullPolicy.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._pullPolicy, fieldNumber: 107)
-      }
-      if !_storage._stopSignal.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._stopSignal, fieldNumber: 108)
-      }
-      if !_storage._hostname.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._hostname, fieldNumber: 109)
-      }
-      if !_storage._extraHosts.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._extraHosts, fieldNumber: 110)
-      }
-      if !_storage._ulimits.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._ulimits, fieldNumber: 111)
-      }
-      if !_storage._sysctls.isEmpty {
-        try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufString>.self, value: _storage._sysctls, fieldNumber: 112)
-      }
-      if _storage._shmSize != 0 {
-        try visitor.visitSingularUInt64Field(value: _storage._shmSize, fieldNumber: 113)
-      }
-      if _storage._init_p != false {
-        try visitor.visitSingularBoolField(value: _storage._init_p, fieldNumber: 114)
-      }
-      if !_storage._devices.isEmpty {
-        try visitor.visitRepeatedStringField(value: _storage._devices, fieldNumber: 115)
-      }
-      if !_storage._ports.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._ports, fieldNumber: 116)
-      }
-      try { if let v = _storage._update {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 117)
-      } }()
-      if !_storage._mode.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._mode, fieldNumber: 118)
-      }
-      try { if let v = _storage._lostAfter {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 119)
-      } }()
-      if !_storage._availability.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._availability, fieldNumber: 120)
-      }
-      try { if let v = _storage._logging {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 121)
-      } }()
-      if !_storage._volumes.isEmpty {
-        try visitor.visitRepeatedMessageField(value: _storage._volumes, fieldNumber: 122)
-      }
-      try { if let v = _storage._drainTimeout {
-        try visitor.visitSingularMessageField(value: v, fieldNumber: 123)
-      } }()
-      if !_storage._onReturn.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._onReturn, fieldNumber: 124)
-      }
-      if !_storage._api.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._api, fieldNumber: 125)
-      }
-      if _storage._isolated != false {
-        try visitor.visitSingularBoolField(value: _storage._isolated, fieldNumber: 126)
-      }
-      if !_storage._userns.isEmpty {
-        try visitor.visitSingularStringField(value: _storage._userns, fieldNumber: 127)
-      }
       try { if let v = _storage._status {
         try visitor.visitSingularMessageField(value: v, fieldNumber: 200)
       } }()
       if !_storage._imageDigest.isEmpty {
         try visitor.visitSingularStringField(value: _storage._imageDigest, fieldNumber: 201)
+      }
+      if !_storage._spec.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._spec, fieldNumber: 202)
       }
     }
     try unknownFields.traverse(visitor: &visitor)
@@ -3056,75 +1818,13 @@ nonisolated extension RuntimeService: SwiftProtobuf.Message, SwiftProtobuf._Mess
         if _storage._replicas != rhs_storage._replicas {return false}
         if _storage._placementPreference != rhs_storage._placementPreference {return false}
         if _storage._restart != rhs_storage._restart {return false}
-        if _storage._resources != rhs_storage._resources {return false}
-        if _storage._restartPolicy != rhs_storage._restartPolicy {return false}
-        if _storage._healthCheck != rhs_storage._healthCheck {return false}
-        if _storage._readOnly != rhs_storage._readOnly {return false}
-        if _storage._capabilities != rhs_storage._capabilities {return false}
-        if _storage._privileged != rhs_storage._privileged {return false}
-        if _storage._stopGracePeriod != rhs_storage._stopGracePeriod {return false}
-        if _storage._pullPolicy != rhs_storage._pullPolicy {return false}
-        if _storage._stopSignal != rhs_storage._stopSignal {return false}
-        if _storage._hostname != rhs_storage._hostname {return false}
-        if _storage._extraHosts != rhs_storage._extraHosts {return false}
-        if _storage._ulimits != rhs_storage._ulimits {return false}
-        if _storage._sysctls != rhs_storage._sysctls {return false}
-        if _storage._shmSize != rhs_storage._shmSize {return false}
-        if _storage._init_p != rhs_storage._init_p {return false}
-        if _storage._devices != rhs_storage._devices {return false}
-        if _storage._ports != rhs_storage._ports {return false}
-        if _storage._update != rhs_storage._update {return false}
-        if _storage._mode != rhs_storage._mode {return false}
-        if _storage._lostAfter != rhs_storage._lostAfter {return false}
-        if _storage._availability != rhs_storage._availability {return false}
-        if _storage._logging != rhs_storage._logging {return false}
-        if _storage._volumes != rhs_storage._volumes {return false}
-        if _storage._drainTimeout != rhs_storage._drainTimeout {return false}
-        if _storage._onReturn != rhs_storage._onReturn {return false}
-        if _storage._api != rhs_storage._api {return false}
-        if _storage._isolated != rhs_storage._isolated {return false}
-        if _storage._userns != rhs_storage._userns {return false}
+        if _storage._spec != rhs_storage._spec {return false}
         if _storage._status != rhs_storage._status {return false}
         if _storage._imageDigest != rhs_storage._imageDigest {return false}
         return true
       }
       if !storagesAreEqual {return false}
     }
-    if lhs.unknownFields != rhs.unknownFields {return false}
-    return true
-  }
-}
-
-nonisolated extension RuntimeLogLimits: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".LogLimits"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}max_size\0\u{3}max_files\0")
-
-  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularUInt64Field(value: &self.maxSize) }()
-      case 2: try { try decoder.decodeSingularUInt32Field(value: &self.maxFiles) }()
-      default: break
-      }
-    }
-  }
-
-  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if self.maxSize != 0 {
-      try visitor.visitSingularUInt64Field(value: self.maxSize, fieldNumber: 1)
-    }
-    if self.maxFiles != 0 {
-      try visitor.visitSingularUInt32Field(value: self.maxFiles, fieldNumber: 2)
-    }
-    try unknownFields.traverse(visitor: &visitor)
-  }
-
-  public static func ==(lhs: RuntimeLogLimits, rhs: RuntimeLogLimits) -> Bool {
-    if lhs.maxSize != rhs.maxSize {return false}
-    if lhs.maxFiles != rhs.maxFiles {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -14,7 +14,7 @@ extension ApplicationApp: JSONMessage {
 
     /// What was asked for, as `apps create` reads it; the services above are the containers that came of it.
     package var definitionInFileForm: JSONNode? {
-        hasDefinition ? (try? App(request: definition)).map(AppFile.node(of:)) : nil
+        definition.decodedSpec.map(AppFile.node(of:))
     }
 }
 
@@ -61,14 +61,14 @@ extension RuntimeService: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "name": name, "image": image, "image_digest": imageDigest, "runtime": runtime, "snapshotter": snapshotter,
-            "node": node, "labels": LabelObject(labels), "endpoints": endpoints, "ports": ports,
+            "node": node, "labels": LabelObject(labels), "endpoints": endpoints, "ports": decodedSpec?.ports ?? [],
             "status": hasStatus ? status : nil,
         ]
     }
 }
 
-extension RuntimePublishedPort: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> { ["port": port, "mode": mode] }
+extension PublishedPort: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["port": description, "mode": mode?.rawValue ?? ""] }
 }
 
 extension RuntimeEndpoint: JSONMessage {

@@ -87,18 +87,17 @@ private struct ServiceBlock {
             lines.append("  Endpoints:")
             for endpoint in first.endpoints { lines += Self.lines(endpoint) }
         }
+        let service = first.decodedSpec
         let places =
             first.endpoints.compactMap { $0.url(at: proxy) }
-            + first.ports.map { port in
-                port.mode.isEmpty ? "port \(port.port)" : "port \(port.port) (\(port.mode))"
-            }
+            + (service?.ports ?? []).map { port in port.mode.map { "port \(port) (\($0.rawValue))" } ?? "port \(port)" }
         if !places.isEmpty { lines += ["  Reached at:"] + places.map { "    - \($0)" } }
         if !first.imageDigest.isEmpty { lines.append("  Digest: \(first.imageDigest)") }
-        return lines + Self.settings(first) + replicaLines
+        return lines + (service.map(Self.settings) ?? []) + replicaLines
     }
 
     /// What the app file says beyond that; nothing for what it leaves out.
-    private static func settings(_ service: RuntimeService) -> [String] {
+    private static func settings(_ service: Service) -> [String] {
         func block(_ title: String, _ lines: [String]) -> [String] {
             lines.isEmpty ? [] : ["  \(title):"] + lines.map { "    - \($0)" }
         }
@@ -108,9 +107,9 @@ private struct ServiceBlock {
         }
         let volumes = service.volumes.map { "\($0.name) at \($0.destination)\($0.readOnly ? " (read-only)" : "")" }
         var limits: [String] = []
-        if service.resources.cpuMillis > 0 { limits.append("\(service.resources.cpuMillis)m CPU") }
-        if service.resources.memory > 0 { limits.append("\(HumanSize.format(service.resources.memory)) of memory") }
-        if service.resources.pids > 0 { limits.append("\(service.resources.pids) processes") }
+        if let millis = service.resources.cpuMillis { limits.append("\(millis)m CPU") }
+        if let memory = service.resources.memory { limits.append("\(HumanSize.format(memory)) of memory") }
+        if let pids = service.resources.pids { limits.append("\(pids) processes") }
         return block("Mounts", mounts) + block("Volumes", volumes)
             + block("Environment", service.process.env.map(masked))
             + block("Limits", limits)

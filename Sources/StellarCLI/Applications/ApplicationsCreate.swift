@@ -48,8 +48,8 @@ struct ApplicationsCreate: Verb {
             do {
                 try await client.application.create(request, progress: report)
             } catch let error as RPCError where error.code == .unimplemented {
-                // An original daemon reports no progress.
-                try await client.application.create(request)
+                // The original's daemon reports no progress, and does not read specs.
+                try await client.application.create(ApplicationCreateRequest(inOriginalFormat: App(request: request)))
             }
         }
         try await wait(waiting)
@@ -79,13 +79,7 @@ struct AppFileInput {
             throw Failure("error accessing config \(name): \(error)", status: .badAppFile)
         }
         do throws(AppFileErrors) {
-            var request = ApplicationCreateRequest(try AppFile.parse(bytes))
-            // What people scaled stays so, unless the file says otherwise.
-            let open = AppFile.servicesWithoutReplicas(bytes)
-            for index in request.services.indices where open.contains(request.services[index].name) {
-                request.services[index].clearReplicas()
-            }
-            return request
+            return ApplicationCreateRequest(try AppSpec(file: bytes))
         } catch {
             throw Failure(error.errors.map { "error loading config: \(name): \($0)" }, status: .badAppFile)
         }

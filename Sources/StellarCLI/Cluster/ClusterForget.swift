@@ -1,5 +1,6 @@
 import ArgumentParser
 import StellarAPI
+import StellarCore
 import StellarRPC
 
 struct ClusterForget: Verb {
@@ -98,15 +99,19 @@ struct ClusterForget: Verb {
             for app in try await client.application.list()
             where app.services.contains(where: { nodes.contains($0.node) }) {
                 do {
-                    var definition = try await client.application.get(app.name).definition
-                    for index in definition.services.indices where nodes.contains(definition.services[index].node) {
-                        definition.services[index].node = ""
-                        console.note(
-                            "\(app.name).\(definition.services[index].name): it may run on any node from now on"
+                    guard var definition = try await client.application.get(app.name).definition.decodedSpec else {
+                        failures.append(
+                            "\(app.name): sctl cannot read the app's spec; use the daemon's version of sctl"
                         )
+                        continue
                     }
-                    definition.keepImages = true
-                    try await client.application.create(definition) { console.noteWaiting($0) }
+                    for (index, service) in definition.services.enumerated() where nodes.contains(service.node ?? "") {
+                        definition.services[index].node = nil
+                        console.note("\(app.name).\(service.name): it may run on any node from now on")
+                    }
+                    var request = ApplicationCreateRequest(definition)
+                    request.keepImages = true
+                    try await client.application.create(request) { console.noteWaiting($0) }
                     console.note("\(app.name): created again, without the forgotten nodes")
                 } catch let error as RPCError {
                     failures.append("\(app.name): \(error.message)")

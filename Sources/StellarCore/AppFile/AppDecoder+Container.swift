@@ -1,26 +1,19 @@
 /// The options of a container that few services need: its names, its kernel limits and parameters, its devices.
 extension AppDecoder {
-    mutating func containerOptions(_ fields: DocumentReader.Fields, into service: inout Service) {
-        service.pullPolicy = pullPolicy(fields)
-        service.stopSignal = stopSignal(fields)
-        service.hostname = hostname(fields)
-        service.extraHosts = extraHosts(fields)
-        service.ulimits = ulimits(fields)
-        service.sysctls = sysctls(fields)
-        service.sharedMemory = bytes(fields, "shm_size")
-        service.hasInit = reader.bool(fields, "init") ?? false
-        service.devices = devices(fields)
-        service.logging = logging(fields)
-    }
-
-    private mutating func logging(_ fields: DocumentReader.Fields) -> LogLimits {
+    mutating func logging(_ fields: DocumentReader.Fields) -> LogLimits {
         var limits = LogLimits()
         let hints = [
             "driver": "containers have a log on their node; leave it out",
             "options": "use \"max_size\" and \"max_files\"",
         ]
         guard let node = fields.node("logging"),
-            let inner = reader.object(node, fields.path("logging"), of: "logging", known: Fields.logging, hints: hints)
+            let inner = reader.object(
+                node,
+                fields.path("logging"),
+                of: "logging",
+                known: AppSchema.logging.names,
+                hints: hints
+            )
         else { return limits }
         if let size = bytes(inner, "max_size") {
             let range: ClosedRange<UInt64> = (64 << 10)...(1 << 40)
@@ -36,15 +29,7 @@ extension AppDecoder {
         return limits
     }
 
-    private mutating func pullPolicy(_ fields: DocumentReader.Fields) -> PullPolicy? {
-        guard let text = reader.string(fields, "pull_policy"), !text.isEmpty else { return nil }
-        if let policy = PullPolicy(rawValue: text.lowercased()) { return policy }
-        let message = "\(quoted(text)) is not a pull policy (\"always\", \"missing\" or \"never\")"
-        reader.report(fields.path("pull_policy"), at: fields.offset("pull_policy"), message)
-        return nil
-    }
-
-    private mutating func stopSignal(_ fields: DocumentReader.Fields) -> String? {
+    mutating func stopSignal(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "stop_signal"), !text.isEmpty else { return nil }
         if SignalName.number(text) != nil { return text }
         let message = "\(quoted(text)) is not a signal such as \"SIGQUIT\""
@@ -54,7 +39,7 @@ extension AppDecoder {
 
     // MARK: Names
 
-    private mutating func hostname(_ fields: DocumentReader.Fields) -> String? {
+    mutating func hostname(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "hostname"), !text.isEmpty else { return nil }
         if Name.isHostName(text), text.utf8.count <= ContainerID.maximumLength { return text }
         let message = "\(quoted(text)) is not a host name of at most \(ContainerID.maximumLength) characters"
@@ -63,7 +48,7 @@ extension AppDecoder {
     }
 
     /// Entries as `NAME=ADDRESS`, or `NAME:ADDRESS` as in compose files.
-    private mutating func extraHosts(_ fields: DocumentReader.Fields) -> [HostEntry] {
+    mutating func extraHosts(_ fields: DocumentReader.Fields) -> [HostEntry] {
         var entries: [HostEntry] = []
         for (text, place) in limitedStrings(fields, "extra_hosts", of: "strings such as \"db=10.0.0.5\"") {
             let name = text.prefix { $0 != "=" && $0 != ":" }
@@ -89,7 +74,7 @@ extension AppDecoder {
     // MARK: The kernel
 
     /// An object of limits: a number for both, `"unlimited"`, or `{"soft": …, "hard": …}`.
-    private mutating func ulimits(_ fields: DocumentReader.Fields) -> [ProcessLimit] {
+    mutating func ulimits(_ fields: DocumentReader.Fields) -> [ProcessLimit] {
         guard let node = fields.node("ulimits"),
             let inner = reader.object(
                 node,
@@ -103,7 +88,7 @@ extension AppDecoder {
             guard case .object = node.value else {
                 return ulimit(node, inner.path(name), name).map { ProcessLimit(name: name, soft: $0, hard: $0) }
             }
-            guard let pair = reader.object(node, inner.path(name), of: "a ulimit", known: Fields.ulimit) else {
+            guard let pair = reader.object(node, inner.path(name), of: "a ulimit", known: AppSchema.ulimit.names) else {
                 return nil
             }
             let hard = pair.node("hard").flatMap { ulimit($0, pair.path("hard"), name) }
@@ -134,7 +119,7 @@ extension AppDecoder {
     /// The parameters that are the container's own; any other would be the node's.
     private static let ownParameters = ["net.", "kernel.shm", "kernel.msg", "fs.mqueue."]
 
-    private mutating func sysctls(_ fields: DocumentReader.Fields) -> [String: String] {
+    mutating func sysctls(_ fields: DocumentReader.Fields) -> [String: String] {
         var parameters: [String: String] = [:]
         for (name, value, place) in reader.stringMap(fields, "sysctls") {
             let isOwn = name == "kernel.sem" || Self.ownParameters.contains { name.hasPrefix($0) }
@@ -156,7 +141,7 @@ extension AppDecoder {
     }
 
     /// Entries as `/dev/NAME`, `/dev/NAME:/dev/OTHER` or `/dev/NAME:/dev/OTHER:rw`.
-    private mutating func devices(_ fields: DocumentReader.Fields) -> [Device] {
+    mutating func devices(_ fields: DocumentReader.Fields) -> [Device] {
         var devices: [Device] = []
         for (text, place) in limitedStrings(fields, "devices", of: "strings such as \"/dev/ttyUSB0\"") {
             let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)

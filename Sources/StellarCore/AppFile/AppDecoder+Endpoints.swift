@@ -22,7 +22,7 @@ extension AppDecoder {
     }
 
     private mutating func endpoint(_ place: DocumentReader.Place) -> Endpoint? {
-        let known = Fields.endpoint
+        let known = AppSchema.endpoint.names
         let config = "put it in \"config\""
         let hints = [
             "tls": config, "timeouts": config, "limits": config, "proxy_upstream_headers": config,

@@ -10,7 +10,7 @@ extension AppDecoder {
     mutating func http(_ fields: DocumentReader.Fields, kind: Endpoint.Kind?) -> Endpoint.HTTP? {
         guard let node = fields.node("config") else { return nil }
         let path = fields.path("config")
-        let known = Fields.http
+        let known = AppSchema.http.names
         guard let inner = reader.object(node, path, of: "an endpoint's config", known: known, hints: Self.hints) else {
             return nil
         }
@@ -22,8 +22,8 @@ extension AppDecoder {
         http.path = prefix(inner)
         http.stripsPath = reader.bool(inner, "strip_path") ?? false
         if let certificate = certificate(inner) { (http.tls, http.certificate) = (true, certificate) }
-        http.policy = word(inner, "policy", "a policy") ?? .random
-        http.upstream = word(inner, "upstream", "a protocol of replicas") ?? .http
+        http.policy = choice(inner, "policy", "a policy") ?? .random
+        http.upstream = choice(inner, "upstream", "a protocol of replicas") ?? .http
         http.skipsVerification = reader.bool(inner, "insecure_skip_verify") ?? false
         http.timeouts = reader.duration(inner, "timeouts", in: Self.timeouts)
         http.proxyTryDuration = reader.duration(inner, "proxy_try_duration", in: .zero...Self.timeouts.upperBound)
@@ -54,7 +54,7 @@ extension AppDecoder {
             reader.report(fields.path("tls"), at: node.offset, message)
             return nil
         case .object:
-            let known = Fields.certificate
+            let known = AppSchema.certificate.names
             guard let files = reader.object(node, fields.path("tls"), of: "a certificate", known: known) else {
                 return nil
             }
@@ -73,19 +73,6 @@ extension AppDecoder {
         guard let path = reader.string(fields, field) else { return nil }
         guard let problem = PathRule.problem(with: path) else { return path }
         reader.report(fields.path(field), at: fields.offset(field), problem)
-        return nil
-    }
-
-    /// One of the words of an enum, in any case.
-    private mutating func word<Word: RawRepresentable<String> & CaseIterable>(
-        _ fields: DocumentReader.Fields,
-        _ field: String,
-        _ what: String
-    ) -> Word? {
-        guard let text = reader.string(fields, field), !text.isEmpty else { return nil }
-        if let word = Word(rawValue: text.lowercased()) { return word }
-        let words = Word.allCases.map { quoted($0.rawValue) }.joined(separator: ", ")
-        reader.report(fields.path(field), at: fields.offset(field), "\(quoted(text)) is not \(what) (\(words))")
         return nil
     }
 

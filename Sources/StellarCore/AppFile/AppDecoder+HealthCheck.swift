@@ -13,7 +13,7 @@ extension AppDecoder {
     ]
 
     mutating func healthCheck(_ fields: DocumentReader.Fields) -> HealthCheck? {
-        let known = Fields.healthCheck
+        let known = AppSchema.healthCheck.names
         let path = fields.path("health_check")
         guard let node = fields.node("health_check"),
             let inner = reader.object(node, path, of: "a health check", known: known, hints: Self.healthHints)
@@ -45,7 +45,8 @@ extension AppDecoder {
             return nil
         }
         let all = Self.probes.values.flatMap { $0 }
-        for field in Fields.healthCheck where fields.node(field) != nil && all.contains(field) && !own.contains(field) {
+        for field in AppSchema.healthCheck.names
+        where fields.node(field) != nil && all.contains(field) && !own.contains(field) {
             let message = "is not a field of a health check of type \"\(type)\"; remove it"
             reader.report(fields.path(field), at: fields.offset(field), message)
         }

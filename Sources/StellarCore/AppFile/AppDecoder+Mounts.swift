@@ -12,7 +12,7 @@ extension AppDecoder {
 
     /// - Parameter taken: the destinations of earlier mounts, each with the path of its mount in the document.
     private mutating func mount(_ place: DocumentReader.Place, _ taken: inout [String: String]) -> Mount? {
-        let known = Fields.mount
+        let known = AppSchema.mount.names
         let hints = ["target": "use \"destination\"", "read_only": "use \"options\": [\"ro\"]"]
         guard let fields = reader.object(place.node, place.path, of: "a mount", known: known, hints: hints) else {
             return nil

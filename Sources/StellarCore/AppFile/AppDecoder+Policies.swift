@@ -34,10 +34,10 @@ extension AppDecoder {
     /// longer one, it looks forgotten.
     private static let restartDelays = Duration.milliseconds(100)...Duration.seconds(86_400)
     /// The largest limit of restarts in a row: more are no limit in practice.
-    private static let maximumRetries: UInt64 = 1_000_000
+    static let maximumRetries: UInt64 = 1_000_000
 
     private mutating func restartObject(_ node: JSONNode, _ path: String) -> RestartPolicy? {
-        let known = Fields.restart
+        let known = AppSchema.restart.names
         guard let fields = reader.object(node, path, of: "a restart policy", known: known) else { return nil }
         var policy = RestartPolicy()
         if let node = fields.node("condition") {
@@ -64,51 +64,24 @@ extension AppDecoder {
 
     mutating func update(_ fields: DocumentReader.Fields) -> UpdatePolicy {
         var policy = UpdatePolicy()
-        let (path, known) = (fields.path("update"), Fields.update)
+        let (path, known) = (fields.path("update"), AppSchema.update.names)
         guard let node = fields.node("update"),
             let inner = reader.object(node, path, of: "an update policy", known: known, hints: Self.updateHints)
         else { return policy }
         let most = 1...UInt64(AppFile.maximumReplicas)
         policy.maxParallel =
             reader.integer(inner, "max_parallel", "a number of replicas", in: most).map { Int($0) } ?? 1
-        policy.order = word(inner, "order", "an order")
+        policy.order = choice(inner, "order", "an order")
         policy.minHealthyTime =
             reader.duration(inner, "min_healthy_time", in: .zero...Self.longestUpdate) ?? policy.minHealthyTime
         policy.progressDeadline =
             reader.duration(inner, "progress_deadline", in: .seconds(1)...Self.longestUpdate) ?? policy.progressDeadline
-        policy.onFailure = word(inner, "on_failure", "an answer to a failure") ?? policy.onFailure
+        policy.onFailure = choice(inner, "on_failure", "an answer to a failure") ?? policy.onFailure
         return policy
-    }
-
-    mutating func returnPolicy(_ fields: DocumentReader.Fields) -> ReturnPolicy? {
-        word(fields, "on_return", "a policy")
-    }
-
-    mutating func security(_ fields: DocumentReader.Fields, into service: inout Service) {
-        service.api = word(fields, "api", "a role")
-        service.isIsolated = reader.bool(fields, "isolated") ?? false
-        service.userNamespace = word(fields, "userns", "a user namespace") ?? .host
-        if service.userNamespace == .auto, service.privileged || !service.devices.isEmpty {
-            let message = "\"privileged\" and \"devices\" need the users of the node; remove them or \"userns\""
-            reader.report(fields.path("userns"), at: fields.offset("userns"), message)
-        }
     }
 
     /// A longer wait for one replica is a mistake.
     private static let longestUpdate = Duration.seconds(86_400)
-
-    /// One of the words of a type; nil if it is missing.
-    private mutating func word<Word: RawRepresentable<String> & CaseIterable>(
-        _ fields: DocumentReader.Fields,
-        _ field: String,
-        _ what: String
-    ) -> Word? {
-        guard let text = reader.string(fields, field) else { return nil }
-        if let word = Word(rawValue: text.lowercased().replacing("-", with: "_")) { return word }
-        let words = Word.allCases.map { "\"\($0.rawValue)\"" }.joined(separator: ", ")
-        reader.report(fields.path(field), at: fields.offset(field), "\(quoted(text)) is not \(what) (\(words))")
-        return nil
-    }
 
     // MARK: Resources
 
@@ -120,7 +93,7 @@ extension AppDecoder {
                 node,
                 fields.path("resources"),
                 of: "resources",
-                known: Fields.resources,
+                known: AppSchema.resources.names,
                 hints: hints
             )
         else { return resources }

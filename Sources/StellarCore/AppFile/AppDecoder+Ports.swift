@@ -11,7 +11,9 @@ extension AppDecoder {
             guard let text = reader.string(place.node, place.path) else { return nil }
             return parsedPort(text, place.path, at: place.node.offset)
         }
-        guard let fields = reader.object(place.node, place.path, of: "a port", known: Fields.port) else { return nil }
+        guard let fields = reader.object(place.node, place.path, of: "a port", known: AppSchema.port.names) else {
+            return nil
+        }
         guard fields.node("port") != nil else {
             let message = "is missing; give it ports such as \"8080:80\""
             reader.report(fields.path("port"), at: fields.offset("port"), message)

@@ -4,7 +4,7 @@ extension AppDecoder {
 
     mutating func process(_ fields: DocumentReader.Fields) -> Service.Process {
         var process = Service.Process()
-        let known = Fields.process
+        let known = AppSchema.process.names
         guard let node = fields.node("process"),
             let inner = reader.object(node, fields.path("process"), of: "a process", known: known)
         else { return process }
@@ -84,7 +84,12 @@ extension AppDecoder {
     mutating func capabilities(_ fields: DocumentReader.Fields) -> Capabilities {
         var capabilities = Capabilities()
         guard let node = fields.node("capabilities"),
-            let inner = reader.object(node, fields.path("capabilities"), of: "capabilities", known: Fields.capabilities)
+            let inner = reader.object(
+                node,
+                fields.path("capabilities"),
+                of: "capabilities",
+                known: AppSchema.capabilities.names
+            )
         else { return capabilities }
         capabilities.add = names(inner, "add")
         capabilities.drop = names(inner, "drop")

@@ -60,43 +60,12 @@ extension AppDecoder {
     static let maximumStopGracePeriod = Duration.seconds(3600)
 
     mutating func service(_ node: JSONNode, _ path: String, app: String? = nil) -> Service? {
-        let known = Fields.service
+        let known = ServiceField.names
         guard let fields = reader.object(node, path, of: "a service", known: known, hints: Self.serviceHints) else {
             return nil
         }
-        var service = Service(name: requiredName(fields, "name", of: "the service") ?? "", image: "")
-        service.image = image(fields)
-        service.runtime = runtime(fields) ?? service.runtime
-        service.snapshotter =
-            identifier(fields, "snapshotter", "a snapshotter such as \"overlayfs\"") ?? service.snapshotter
-        service.node = nodeID(fields)
-        service.process = process(fields)
-        service.labels = labels(fields, "labels", reserved: true)
-        service.network = reader.bool(fields, "network") ?? true
-        service.mounts = mounts(fields)
-        service.volumes = volumes(fields, beside: service.mounts)
-        service.endpoints = endpoints(fields)
-        service.ports = ports(fields)
-        let preferred = placementPreference(fields, into: &service)
-        service.replicas = replicas(fields) ?? preferred ?? 1
-        service.isGlobal = isGlobal(fields)
-        service.lostAfter = reader.duration(fields, "lost_after", in: .zero...Self.longestLoss) ?? service.lostAfter
-        service.onReturn = returnPolicy(fields) ?? service.onReturn
-        service.runsOnce = runsOnce(fields)
-        service.restart = restart(fields) ?? service.restart
-        service.update = update(fields)
-        service.resources = resources(fields)
-        service.healthCheck = healthCheck(fields)
-        service.readOnly = reader.bool(fields, "read_only") ?? false
-        service.capabilities = capabilities(fields)
-        service.privileged = reader.bool(fields, "privileged") ?? false
-        service.drainTimeout =
-            reader.duration(fields, "drain_timeout", in: .zero...Service.maximumDrainTimeout) ?? service.drainTimeout
-        service.stopGracePeriod =
-            reader.duration(fields, "stop_grace_period", in: .zero...Self.maximumStopGracePeriod)
-            ?? service.stopGracePeriod
-        containerOptions(fields, into: &service)
-        security(fields, into: &service)
+        var service = Service(name: "", image: "")
+        for field in ServiceField.all { field.decode(&self, fields, &service) }
         checkTogether(service, fields, app: app)
         return service
     }
@@ -133,6 +102,10 @@ extension AppDecoder {
             let message = "a privileged service has every capability; remove \"privileged\" or \"capabilities\""
             reader.report(fields.path("capabilities"), at: fields.offset("capabilities"), message)
         }
+        if service.userNamespace == .auto, service.privileged || !service.devices.isEmpty {
+            let message = "\"privileged\" and \"devices\" need the users of the node; remove them or \"userns\""
+            reader.report(fields.path("userns"), at: fields.offset("userns"), message)
+        }
         guard let app, !service.name.isEmpty else { return }
         // The name is part of the path of the app's socket, which has at most 107 bytes (unix(7)).
         let longestWithAPI = 28
@@ -150,7 +123,7 @@ extension AppDecoder {
         }
     }
 
-    private mutating func image(_ fields: DocumentReader.Fields) -> String {
+    mutating func image(_ fields: DocumentReader.Fields) -> String {
         guard fields.node("image") != nil else {
             let message = "is missing; give an image such as \"docker.io/library/redis:alpine\""
             reader.report(fields.path("image"), at: fields.offset("image"), message)
@@ -166,7 +139,7 @@ extension AppDecoder {
     }
 
     /// The name of a runtime or the path of its binary; nil if it is missing or empty, as in messages of the API.
-    private mutating func runtime(_ fields: DocumentReader.Fields) -> String? {
+    mutating func runtime(_ fields: DocumentReader.Fields) -> String? {
         let what = "a runtime such as \"\(Service.defaultRuntime)\""
         if let text = reader.string(fields, "runtime"), text.isAbsolutePath {
             if let problem = PathRule.problem(with: text) {
@@ -180,7 +153,7 @@ extension AppDecoder {
     }
 
     /// An identifier of containerd: at most 76 letters, digits, `.`, `_` and `-`; nil if it is missing or empty.
-    private mutating func identifier(_ fields: DocumentReader.Fields, _ field: String, _ what: String) -> String? {
+    mutating func identifier(_ fields: DocumentReader.Fields, _ field: String, _ what: String) -> String? {
         guard let text = reader.string(fields, field), !text.isEmpty else { return nil }
         let fits =
             text.utf8.count <= 76
@@ -197,7 +170,7 @@ extension AppDecoder {
     }
 
     /// The id of a node; nil if it is missing or empty.
-    private mutating func nodeID(_ fields: DocumentReader.Fields) -> String? {
+    mutating func nodeID(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "node"), !text.isEmpty else { return nil }
         return check(nodeID: text, fields.path("node"), fields.offset("node")) ? text : nil
     }
@@ -216,31 +189,22 @@ extension AppDecoder {
         return !bad
     }
 
-    /// A machine that is gone for longer does not come back by itself.
-    private static let longestLoss = Duration.seconds(86_400)
-
-    private mutating func isGlobal(_ fields: DocumentReader.Fields) -> Bool {
-        guard let text = reader.string(fields, "mode"), text.lowercased() != "replicated" else { return false }
-        guard text.lowercased() == "global" else {
-            let message = "\(quoted(text)) is no mode (\"replicated\", \"global\")"
-            reader.report(fields.path("mode"), at: fields.offset("mode"), message)
-            return false
-        }
-        if fields.node("replicas") != nil {
+    /// The service's own number of replicas, or else the one in its placement preference.
+    mutating func replicas(ofService service: Service, _ fields: DocumentReader.Fields) -> Int? {
+        if service.isGlobal, fields.node("replicas") != nil {
             let message = "a global service has one replica on each node; remove \"replicas\" or \"mode\""
             reader.report(fields.path("replicas"), at: fields.offset("replicas"), message)
         }
-        return true
-    }
-
-    private mutating func runsOnce(_ fields: DocumentReader.Fields) -> Bool {
-        guard let text = reader.string(fields, "availability"), text.lowercased() != "always" else { return false }
-        guard text.lowercased() == "once" else {
-            let message = "\(quoted(text)) is no availability (\"always\", \"once\")"
-            reader.report(fields.path("availability"), at: fields.offset("availability"), message)
-            return false
+        if let count = replicas(fields) { return count }
+        // A separate decoder, because the row of placement_preference reports the errors in that object.
+        var silent = AppDecoder()
+        let preference = fields.node("placement_preference").flatMap {
+            silent.reader.object($0, "", of: "", known: AppSchema.placementPreference.names)
         }
-        return true
+        let count = preference.flatMap { silent.replicas($0) }
+        guard !service.isGlobal else { return nil }
+        if count == nil { servicesWithoutReplicas.insert(service.name) }
+        return count
     }
 
     /// The number of replicas.
@@ -249,11 +213,10 @@ extension AppDecoder {
         return reader.integer(fields, "replicas", "a number of replicas", in: range).map { Int($0) }
     }
 
-    /// Decodes the preference; returns its `replicas`, which apply if the service has none of its own.
-    private mutating func placementPreference(_ fields: DocumentReader.Fields, into service: inout Service) -> Int? {
+    mutating func placementPreference(_ fields: DocumentReader.Fields) -> PlacementPreference? {
         let field = "placement_preference"
         guard let node = fields.node(field) else { return nil }
-        let known = Fields.placementPreference
+        let known = AppSchema.placementPreference.names
         guard let inner = reader.object(node, fields.path(field), of: field, known: known) else { return nil }
         var preference = PlacementPreference()
         for (text, place) in limitedStrings(inner, "node_ids") {
@@ -275,8 +238,9 @@ extension AppDecoder {
         let most = 1...UInt64(AppFile.maximumReplicas)
         preference.maxReplicasPerNode =
             reader.integer(inner, "max_replicas_per_node", "a number of replicas", in: most).map { Int($0) }
-        service.placementPreference = preference.isEmpty ? nil : preference
-        return replicas(inner)
+        // Only validated here: the row of replicas uses the value.
+        _ = replicas(inner)
+        return preference.isEmpty ? nil : preference
     }
 
     /// The label keys of a spread: a list, or one string.

@@ -28,7 +28,13 @@ extension AppDecoder {
             "target": "use \"destination\"", "source": "use \"name\"; for a folder of the node, use \"mounts\"",
         ]
         guard
-            let fields = reader.object(place.node, place.path, of: "a volume", known: Fields.volume, hints: hints)
+            let fields = reader.object(
+                place.node,
+                place.path,
+                of: "a volume",
+                known: AppSchema.volume.names,
+                hints: hints
+            )
         else { return nil }
         let name = requiredName(fields, "name", of: "the volume")
         let destination = destination(fields)

@@ -3,9 +3,12 @@
 /// This file has the app; extensions have services, endpoints and the other parts.
 struct AppDecoder {
     var reader = DocumentReader()
+    /// The names of the replicated services that do not state a number of replicas.
+    var servicesWithoutReplicas: Set<String> = []
 
     mutating func app(_ node: JSONNode) -> App? {
-        guard let fields = reader.object(node, "", of: "an app", known: Fields.app) else { return nil }
+        guard let fields = reader.object(node, "", of: "an app", known: AppSchema.app.names) else { return nil }
+        _ = reader.string(fields, "$schema")
         let name = requiredName(fields, "name", of: "the app")
         let labels = labels(fields, "labels", reserved: false)
         let places = reader.list(fields, "services", of: "services")
@@ -62,6 +65,32 @@ struct AppDecoder {
             return nil
         }
         return name
+    }
+
+    /// One of `words`, in any case and with `-` for `_`; nil if the field is missing.
+    ///
+    /// - Parameter what: the kind of value, for the error: `a mode`.
+    mutating func choice(
+        _ fields: DocumentReader.Fields,
+        _ field: String,
+        _ what: String,
+        among words: [String]
+    ) -> String? {
+        guard let text = reader.string(fields, field) else { return nil }
+        let word = text.lowercased().replacing("-", with: "_")
+        if words.contains(word) { return word }
+        let list = words.map { quoted($0) }.joined(separator: ", ")
+        reader.report(fields.path(field), at: fields.offset(field), "\(quoted(text)) is not \(what) (\(list))")
+        return nil
+    }
+
+    /// One of the raw values of an enum; nil if the field is missing.
+    mutating func choice<Word: RawRepresentable<String> & CaseIterable>(
+        _ fields: DocumentReader.Fields,
+        _ field: String,
+        _ what: String
+    ) -> Word? {
+        choice(fields, field, what, among: Word.allCases.map(\.rawValue)).flatMap { Word(rawValue: $0) }
     }
 
     /// A list of `key=value`.

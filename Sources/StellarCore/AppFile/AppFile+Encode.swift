@@ -2,86 +2,55 @@
 extension AppFile {
     /// The app in the form of the file.
     package static func node(of app: App) -> JSONNode {
+        node(of: app, services: app.services.map(node(of:)))
+    }
+
+    static func node(of app: App, services: [JSONNode]) -> JSONNode {
         var members = ObjectBuilder()
         members.add("name", .string(app.name))
         members.add("labels", strings: app.labels.list)
-        members.add("services", .array(app.services.map(node(of:))))
+        members.add("services", .array(services))
         return members.node
     }
 
     /// A service in the form of the file.
     package static func node(of service: Service) -> JSONNode {
-        let plain = Service(name: "", image: "")
+        node(of: service, fields: ServiceField.all)
+    }
+
+    /// An object with these fields of a service.
+    static func node(of service: Service, fields: [ServiceField]) -> JSONNode {
+        let service = service.withoutDerivedValues
         var members = ObjectBuilder()
-        members.add("name", .string(service.name))
-        members.add("image", .string(service.image))
-        if let policy = service.pullPolicy { members.add("pull_policy", .string(policy.rawValue)) }
-        if service.runtime != plain.runtime { members.add("runtime", .string(service.runtime)) }
-        if service.snapshotter != plain.snapshotter { members.add("snapshotter", .string(service.snapshotter)) }
-        if let node = service.node { members.add("node", .string(node)) }
-        members.add("process", object: node(of: service.process))
-        members.add("labels", strings: service.labels.list)
-        if !service.network { members.add("network", .bool(false)) }
-        members.add("mounts", list: service.mounts.map(node(of:)))
-        members.add("volumes", list: service.volumes.map(node(of:)))
-        members.add("endpoints", list: service.endpoints.map(node(of:)))
-        members.add("ports", list: service.ports.map(node(of:)))
-        if service.isGlobal {
-            members.add("mode", .string("global"))
-        } else if service.replicas != plain.replicas {
-            members.add("replicas", .number("\(service.replicas)"))
+        for field in fields {
+            if let value = field.encode(service) { members.add(field.name, object: JSONNode(value)) }
         }
-        if let preference = service.placementPreference {
-            members.add("placement_preference", object: node(of: preference))
-        }
-        if service.lostAfter != plain.lostAfter { members.add("lost_after", duration: service.lostAfter) }
-        if service.onReturn != .keepOriginal { members.add("on_return", .string(service.onReturn.rawValue)) }
-        if let role = service.api { members.add("api", .string(role.rawValue)) }
-        if service.isIsolated { members.add("isolated", .bool(true)) }
-        if service.userNamespace != .host { members.add("userns", .string(service.userNamespace.rawValue)) }
-        if service.runsOnce { members.add("availability", .string("once")) }
-        if service.restart != plain.restart { members.add("restart", node(of: service.restart).value) }
-        members.add("update", object: node(of: service.update))
-        members.add("resources", object: node(of: service.resources))
-        if let check = service.healthCheck { members.add("health_check", node(of: check).value) }
-        if service.readOnly { members.add("read_only", .bool(true)) }
-        var capabilities = ObjectBuilder()
-        capabilities.add("add", strings: service.capabilities.add)
-        capabilities.add("drop", strings: service.capabilities.drop)
-        members.add("capabilities", object: capabilities.node)
-        if service.privileged { members.add("privileged", .bool(true)) }
-        if service.drainTimeout != plain.drainTimeout { members.add("drain_timeout", duration: service.drainTimeout) }
-        if service.stopGracePeriod != plain.stopGracePeriod {
-            members.add("stop_grace_period", duration: service.stopGracePeriod)
-        }
-        addContainerOptions(of: service, to: &members)
         return members.node
     }
 
-    private static func addContainerOptions(of service: Service, to members: inout ObjectBuilder) {
-        if let signal = service.stopSignal { members.add("stop_signal", .string(signal)) }
-        if let hostname = service.hostname { members.add("hostname", .string(hostname)) }
-        members.add("extra_hosts", strings: service.extraHosts.map { "\($0.name)=\($0.address)" })
-        var limits = ObjectBuilder()
-        for limit in service.ulimits {
+    static func node(of capabilities: Capabilities) -> JSONNode {
+        var members = ObjectBuilder()
+        members.add("add", strings: capabilities.add)
+        members.add("drop", strings: capabilities.drop)
+        return members.node
+    }
+
+    static func node(of limits: [ProcessLimit]) -> JSONNode {
+        var members = ObjectBuilder()
+        for limit in limits {
             var pair = ObjectBuilder()
             pair.add("soft", value(of: limit.soft))
             pair.add("hard", value(of: limit.hard))
-            limits.add(limit.name, pair.node.value)
+            members.add(limit.name, pair.node.value)
         }
-        members.add("ulimits", object: limits.node)
-        members.add("sysctls", map: service.sysctls)
-        if let size = service.sharedMemory { members.add("shm_size", .number("\(size)")) }
-        members.add("logging", object: node(of: service.logging))
-        if service.hasInit { members.add("init", .bool(true)) }
-        members.add("devices", strings: service.devices.map { "\($0.source):\($0.destination):\($0.access)" })
+        return members.node
     }
 
     private static func value(of limit: UInt64) -> JSONNode.Value {
         limit == ProcessLimit.unlimited ? .string("unlimited") : .number("\(limit)")
     }
 
-    private static func node(of process: Service.Process) -> JSONNode {
+    static func node(of process: Service.Process) -> JSONNode {
         var members = ObjectBuilder()
         if let uid = process.uid { members.add("uid", .number("\(uid)")) }
         if let gid = process.gid { members.add("gid", .number("\(gid)")) }
@@ -94,7 +63,7 @@ extension AppFile {
         return members.node
     }
 
-    private static func node(of mount: Mount) -> JSONNode {
+    static func node(of mount: Mount) -> JSONNode {
         var members = ObjectBuilder()
         members.add("type", .string(mount.type))
         if !mount.source.isEmpty { members.add("source", .string(mount.source)) }
@@ -104,7 +73,7 @@ extension AppFile {
         return members.node
     }
 
-    private static func node(of volume: Volume) -> JSONNode {
+    static func node(of volume: Volume) -> JSONNode {
         var members = ObjectBuilder()
         members.add("name", .string(volume.name))
         members.add("destination", .string(volume.destination))
@@ -113,7 +82,7 @@ extension AppFile {
         return members.node
     }
 
-    private static func node(of endpoint: Endpoint) -> JSONNode {
+    static func node(of endpoint: Endpoint) -> JSONNode {
         var members = ObjectBuilder()
         members.add("service", .string(endpoint.service))
         members.add("protocol", .string(endpoint.protocol.rawValue))
@@ -152,7 +121,7 @@ extension AppFile {
         }
     }
 
-    private static func node(of port: PublishedPort) -> JSONNode {
+    static func node(of port: PublishedPort) -> JSONNode {
         guard let mode = port.mode else { return JSONNode(.string(port.description)) }
         var members = ObjectBuilder()
         members.add("port", .string(port.description))
@@ -160,7 +129,7 @@ extension AppFile {
         return members.node
     }
 
-    private static func node(of preference: PlacementPreference) -> JSONNode {
+    static func node(of preference: PlacementPreference) -> JSONNode {
         var members = ObjectBuilder()
         members.add("node_ids", strings: preference.nodeIDs)
         members.add("labels", map: preference.labels.dictionary)
@@ -169,7 +138,7 @@ extension AppFile {
         return members.node
     }
 
-    private static func node(of policy: RestartPolicy) -> JSONNode {
+    static func node(of policy: RestartPolicy) -> JSONNode {
         if policy == .never { return JSONNode(.bool(false)) }
         if policy == RestartPolicy(condition: policy.condition) { return JSONNode(.string(policy.condition.rawValue)) }
         var members = ObjectBuilder()
@@ -180,7 +149,7 @@ extension AppFile {
         return members.node
     }
 
-    private static func node(of policy: UpdatePolicy) -> JSONNode {
+    static func node(of policy: UpdatePolicy) -> JSONNode {
         let plain = UpdatePolicy()
         var members = ObjectBuilder()
         if policy.maxParallel != plain.maxParallel { members.add("max_parallel", .number("\(policy.maxParallel)")) }
@@ -195,14 +164,14 @@ extension AppFile {
         return members.node
     }
 
-    private static func node(of limits: LogLimits) -> JSONNode {
+    static func node(of limits: LogLimits) -> JSONNode {
         var members = ObjectBuilder()
         if limits.maxSize != LogLimits().maxSize { members.add("max_size", .number("\(limits.maxSize)")) }
         if limits.maxFiles != LogLimits().maxFiles { members.add("max_files", .number("\(limits.maxFiles)")) }
         return members.node
     }
 
-    private static func node(of resources: Resources) -> JSONNode {
+    static func node(of resources: Resources) -> JSONNode {
         var members = ObjectBuilder()
         if let millis = resources.cpuMillis { members.add("cpu", .string("\(millis)m")) }
         if let memory = resources.memory { members.add("memory", .number("\(memory)")) }
@@ -211,7 +180,7 @@ extension AppFile {
         return members.node
     }
 
-    private static func node(of check: HealthCheck) -> JSONNode {
+    static func node(of check: HealthCheck) -> JSONNode {
         var members = ObjectBuilder()
         switch check.probe {
         case .exec(let command):
@@ -274,11 +243,19 @@ package struct ObjectBuilder {
 
     /// Adds a map in the order of its keys.
     package mutating func add(_ name: String, map: [String: String]) {
-        let members = map.sorted { $0.key < $1.key }.map { JSONNode.Member($0.key, JSONNode(.string($0.value))) }
-        add(name, object: JSONNode(.object(members)))
+        add(name, object: JSONNode(.map(map)))
     }
 
     package mutating func add(_ name: String, object: JSONNode) {
         if object.value != .object([]) { add(name, object.value) }
+    }
+}
+
+extension JSONNode.Value {
+    static func strings(_ strings: [String]) -> Self { .array(strings.map { JSONNode(.string($0)) }) }
+
+    /// An object of strings, sorted by key.
+    static func map(_ map: [String: String]) -> Self {
+        .object(map.sorted { $0.key < $1.key }.map { JSONNode.Member($0.key, JSONNode(.string($0.value))) })
     }
 }

@@ -8,7 +8,13 @@ extension AppFile {
     ///
     /// - Throws: ``AppFileErrors`` if part of the document would be lost: an unknown field, or a value that is malformed.
     package static func decodeStored(_ document: JSONNode) throws(AppFileErrors) -> App {
-        try decodeLosslessly(document, encode: node(of:)) { $0.app(document) }
+        let app = try decodeLosslessly(document, encode: node(of:)) { $0.app(document) }
+        // Other code uses the names as keys and in paths.
+        let names = app.services.map(\.name)
+        guard !app.name.isEmpty, !names.contains(""), Set(names).count == names.count else {
+            throw AppFileErrors([AppFileError(path: "", message: "the app has an empty or duplicate name")])
+        }
+        return app
     }
 
     /// Decodes a service that a daemon wrote, by the same rules as ``decodeStored(_:)``.
@@ -32,15 +38,17 @@ extension AppFile {
 }
 
 extension JSONNode {
-    /// The node without offsets and with members sorted by name, so that documents with the same content are equal.
+    /// The node in a form in which documents with the same content are equal: without offsets, with members sorted by name,
+    /// and without the default `"replicas": 1`, which ``AppSpec/text`` writes.
     fileprivate var normalized: JSONNode {
         switch value {
         case .array(let elements):
-            JSONNode(.array(elements.map(\.normalized)))
+            return JSONNode(.array(elements.map(\.normalized)))
         case .object(let members):
-            JSONNode(.object(members.sorted { $0.name < $1.name }.map { Member($0.name, $0.node.normalized) }))
+            let kept = members.filter { $0.name != "replicas" || $0.node.value != .number("1") }
+            return JSONNode(.object(kept.sorted { $0.name < $1.name }.map { Member($0.name, $0.node.normalized) }))
         default:
-            JSONNode(value)
+            return JSONNode(value)
         }
     }
 }

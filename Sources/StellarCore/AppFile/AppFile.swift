@@ -25,24 +25,22 @@ public enum AppFile {
     /// - Throws: ``AppFileErrors`` with all errors in the order of the file, each with path, line and column. Text that
     ///   is not JSON gives a single error without path.
     public static func parse(_ bytes: some Sequence<UInt8>) throws(AppFileErrors) -> App {
-        let bytes = Array(bytes)
-        let node: JSONNode
+        try AppSpec(file: Array(bytes)).app
+    }
+
+    /// Parses JSON text, and reports a syntax error with its line and column.
+    package static func document(
+        _ bytes: [UInt8],
+        maximumSize: Int = maximumSize,
+        maximumValues: Int = .max
+    ) throws(AppFileErrors) -> JSONNode {
         do {
-            node = try JSONReader.read(bytes, maximumSize: maximumSize)
+            return try JSONReader.read(bytes, maximumSize: maximumSize, maximumValues: maximumValues)
         } catch {
             var positions = TextPositions(in: bytes)
             let (line, column) = positions.position(of: error.offset)
             throw AppFileErrors([AppFileError(path: "", message: error.message, line: line, column: column)])
         }
-        return try decode(definition(in: node) ?? node, bytes: bytes)
-    }
-
-    private static func definition(in node: JSONNode) -> JSONNode? {
-        guard case .object(let members) = node.value,
-            let definition = members.first(where: { $0.name == "definition" })?.node,
-            case .object = definition.value
-        else { return nil }
-        return definition
     }
 
     /// Reads and checks the text of an app file.
@@ -64,16 +62,7 @@ public enum AppFile {
 
     /// Decodes and checks an app from a document. Without bytes, errors have no line and column.
     package static func decode(_ node: JSONNode, bytes: [UInt8]? = nil) throws(AppFileErrors) -> App {
-        var decoder = AppDecoder()
-        let app = decoder.app(node)
-        let errors = decoder.reader.errors(in: bytes)
-        guard errors.isEmpty, let app else { throw AppFileErrors(errors) }
-        let size = self.node(of: app).text(indented: false).utf8.count
-        guard size <= maximumAppSize else {
-            let message = "the app has \(size) bytes (without white space); the limit is \(maximumAppSize)"
-            throw AppFileErrors([AppFileError(path: "", message: message)])
-        }
-        return app
+        try AppSpec(node, bytes: bytes).app
     }
 
     /// Decodes and checks one service from a document.
@@ -101,22 +90,5 @@ extension App {
     /// - Throws: ``AppFileErrors`` with all errors, each with its path in a file.
     public func validate() throws(AppFileErrors) {
         _ = try validated()
-    }
-}
-
-extension AppFile {
-    /// The services of a valid file that say no number of replicas.
-    package static func servicesWithoutReplicas(_ bytes: [UInt8]) -> Set<String> {
-        func member(_ node: JSONNode?, _ name: String) -> JSONNode? {
-            guard case .object(let members)? = node?.value else { return nil }
-            return members.first { $0.name == name }?.node
-        }
-        let file = try? JSONReader.read(bytes, maximumSize: maximumSize)
-        let root = file.flatMap { definition(in: $0) ?? $0 }
-        guard case .array(let services)? = member(root, "services")?.value else { return [] }
-        let open = services.filter { service in
-            member(service, "replicas") == nil && member(member(service, "placement_preference"), "replicas") == nil
-        }
-        return Set(open.compactMap { if case .string(let name)? = member($0, "name")?.value { name } else { nil } })
     }
 }

@@ -1,6 +1,6 @@
 /// Reads JSON text (RFC 8259) into a ``JSONNode``.
 ///
-/// Any bytes give a node or an error, never a trap. Two limits bound memory and stack: size and depth.
+/// Any bytes give a node or an error, never a trap. Limits on size, values and depth bound memory and stack.
 package struct JSONReader {
     /// The deepest nesting, which costs stack; app files are at most ten deep.
     package static let maximumDepth = 64
@@ -8,16 +8,22 @@ package struct JSONReader {
     private let bytes: [UInt8]
     private var index = 0
     private var depth = 0
+    private var valueCount = 0
+    private let maximumValues: Int
 
     /// Reads a whole document: one value, with nothing but white space (and a byte order mark before) around it.
-    package static func read(_ bytes: [UInt8], maximumSize: Int) throws(JSONSyntaxError) -> JSONNode {
+    package static func read(
+        _ bytes: [UInt8],
+        maximumSize: Int,
+        maximumValues: Int = .max
+    ) throws(JSONSyntaxError) -> JSONNode {
         guard bytes.count <= maximumSize else {
             throw JSONSyntaxError(
                 message: "the document has \(bytes.count) bytes; the limit is \(maximumSize)",
                 offset: 0
             )
         }
-        var reader = JSONReader(bytes: bytes)
+        var reader = JSONReader(bytes: bytes, maximumValues: maximumValues)
         if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { reader.index = 3 }
         reader.skipSpace()
         guard reader.peek != nil else { throw reader.error("the document is empty") }
@@ -27,8 +33,9 @@ package struct JSONReader {
         return node
     }
 
-    private init(bytes: [UInt8]) {
+    private init(bytes: [UInt8], maximumValues: Int) {
         self.bytes = bytes
+        self.maximumValues = maximumValues
     }
 
     private var peek: UInt8? { index < bytes.count ? bytes[index] : nil }
@@ -58,6 +65,8 @@ package struct JSONReader {
     private mutating func value() throws(JSONSyntaxError) -> JSONNode {
         let start = index
         guard let byte = peek else { throw unexpected("a value") }
+        valueCount += 1
+        guard valueCount <= maximumValues else { throw error("the document has more than \(maximumValues) values") }
         switch byte {
         case UInt8(ascii: "{"): return JSONNode(.object(try object()), offset: start)
         case UInt8(ascii: "["): return JSONNode(.array(try array()), offset: start)

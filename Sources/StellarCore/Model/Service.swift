@@ -1,5 +1,7 @@
 /// One service of an app: an image, how to run it, and the number of replicas.
 public struct Service: Sendable, Hashable {
+    // Every stored property needs a row in Fields/ServiceField+Table.swift.
+
     /// The name within the app: a DNS label (see ``Name``).
     public var name: String
     /// The image reference. ``AppFile`` gives it in its full form, e.g. `docker.io/library/redis:alpine`.

@@ -156,10 +156,11 @@ struct ApplicationService: Sendable {
         note: (String) async throws -> Void,
         _ progress: @escaping ProgressHandler
     ) async throws {
-        let app = try App(request: request)
+        let spec = try AppSpec(request: request)
+        let app = spec.app
         try check(app, by: caller)
-        let command = AppCommand(deploying: app, request)
-        if !request.servicesWithoutReplicas.isEmpty {
+        let command = AppCommand(deploying: spec, keepImages: request.keepImages)
+        if !spec.servicesWithoutReplicas.isEmpty {
             for text in command.notes(given: await apps.commands.latest(app.name)) { try await note(text) }
         }
         try await apps.commands.run(command, progress)

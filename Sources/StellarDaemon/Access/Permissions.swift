@@ -77,11 +77,28 @@ struct Permissions: Sendable {
 }
 
 extension ApplicationApp {
-    /// The same without environments, passwords, headers and directives.
+    /// The app without the fields that the field table marks as secret. A spec that cannot be decoded is left out.
     var withoutSecrets: ApplicationApp {
         var app = self
-        for index in app.services.indices { app.services[index].removeSecrets() }
-        for index in app.definition.services.indices { app.definition.services[index].removeSecrets() }
+        // The replicas of a service share a spec, so decode each spec once.
+        var redacted: [String: RuntimeService] = [:]
+        app.services = services.map { replica in
+            var visible =
+                redacted[replica.spec] ?? replica.decodedSpec.map { RuntimeService($0.redacted) } ?? RuntimeService()
+            redacted[replica.spec] = visible
+            visible.clearReplicas()
+            visible.name = replica.name
+            visible.node = replica.node
+            visible.labels = replica.labels
+            visible.imageDigest = replica.imageDigest
+            if replica.hasStatus { visible.status = replica.status }
+            return visible
+        }
+        app.clearDefinition()
+        if var visible = definition.decodedSpec {
+            visible.services = visible.services.map(\.redacted)
+            app.definition = ApplicationCreateRequest(visible)
+        }
         return app
     }
 
@@ -97,23 +114,10 @@ extension ApplicationApp {
     }
 }
 
-extension RuntimeService {
-    fileprivate mutating func removeSecrets() {
-        process.env = []
-        if hasHealthCheck { healthCheck.headers = [:] }
-        for index in endpoints.indices where endpoints[index].hasEndpointConfig {
-            var server = (try? RadiantServer(serializedBytes: endpoints[index].endpointConfig.value)) ?? RadiantServer()
-            (server.basicAuth, server.headers, server.proxyUpstreamHeaders, server.caddy) = ([:], [:], [:], [])
-            endpoints[index].endpointConfig.value = Data((try? server.serializedBytes() as [UInt8]) ?? [])
-        }
-    }
-}
-
 extension RuntimeContainer {
-    /// The same without its OCI specification and its service, which have the environment, and without the hash of that.
+    /// The container without its OCI spec and its extensions, which contain the environment or a hash of it.
     var withoutSecrets: RuntimeContainer {
         var container = self
-        container.labels[SpecificationHash.label] = nil
         container.clearSpec()
         container.extensions = [:]
         return container

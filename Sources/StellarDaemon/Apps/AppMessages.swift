@@ -133,10 +133,3 @@ extension AppOutcome {
         imagesWithVolumes = Set(message.imagesWithVolumes)
     }
 }
-
-extension ApplicationCreateRequest {
-    /// The services for which the request names no number of replicas.
-    var servicesWithoutReplicas: Set<String> {
-        Set(services.filter { !$0.hasReplicas && $0.placementPreference.replicas == 0 }.map(\.name))
-    }
-}

@@ -38,14 +38,14 @@ extension Orchestrator {
 }
 
 extension AppCommand {
-    init(deploying app: App, _ request: ApplicationCreateRequest) {
-        let services = request.servicesWithoutReplicas
-        self = request.keepImages ? .update(app, keepingScaleOf: services) : .deploy(app, keepingScaleOf: services)
+    init(deploying spec: AppSpec, keepImages: Bool) {
+        let services = spec.servicesWithoutReplicas
+        self = keepImages ? .update(spec.app, keepingScaleOf: services) : .deploy(spec.app, keepingScaleOf: services)
     }
 
     fileprivate init(_ request: ApplicationPlanRequest) throws {
         if request.hasCreate {
-            self.init(deploying: try App(request: request.create), request.create)
+            self.init(deploying: try AppSpec(request: request.create), keepImages: request.create.keepImages)
         } else if request.hasScale {
             self = .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas))
         } else if request.hasDelete {

@@ -9,10 +9,6 @@ import SwiftProtobuf
 
 /// containerd, through ``ContainerRuntime``.
 struct ContainerdPort: RuntimePort {
-    /// The key, and the type of the value, under which a container carries the service it runs.
-    static let serviceExtension = "stellar.io/extensions/Service"
-    static let serviceType = "stellar.services.runtime.v1.Service"
-
     /// The extension with the ``SpecificationHash``. It is not a label, because every role can filter containers by label, and
     /// could use the hash to test guesses of a password in the environment.
     private static let hashExtension = "stellar.io/extensions/Hash"
@@ -100,7 +96,7 @@ struct ContainerdPort: RuntimePort {
             resolvConf: files.resolvConf,
             volumes: volumes,
             labels: labels,
-            extensions: try Self.extensions(slot)
+            extensions: Self.extensions(slot)
         )
         specification.userNamespace = ContainerNetwork.userNamespacePath(beside: namespace)
         try await usingVolumes(slot.id) { [runtime, specification] in try await runtime.create(specification) }
@@ -116,9 +112,12 @@ struct ContainerdPort: RuntimePort {
         )
     }
 
-    private static func extensions(_ slot: Slot) throws -> [String: ContainerInfo.Document] {
+    private static func extensions(_ slot: Slot) -> [String: ContainerInfo.Document] {
         [
-            serviceExtension: .init(typeURL: serviceType, value: try RuntimeService(slot.service).serializedBytes()),
+            ServiceExtension.key: .init(
+                typeURL: ServiceExtension.typeURL,
+                value: ServiceExtension.encode(slot.service)
+            ),
             hashExtension: .init(
                 typeURL: hashExtension,
                 value: Array(SpecificationHash(of: slot.service).description.utf8)
@@ -170,23 +169,16 @@ struct ContainerdPort: RuntimePort {
                 exitedAt: exitedAt.flatMap { $0 > 0 ? $0 : nil }
             )
         }
-        let message = container.extensions[serviceExtension].flatMap { try? RuntimeService(serializedBytes: $0.value) }
-        let service = message.flatMap { $0.labels.isEmpty ? nil : try? Service($0) }
-        let legacyHash = container.labels[SpecificationHash.label]
-        let hash = container.extensions[hashExtension].map { String(decoding: $0.value, as: UTF8.self) } ?? legacyHash
-        var specification = hash.map { SpecificationHash($0) }
-        var labels = message.map { _ in service?.labels ?? [:] }
-        // The service does not have this label, so the reconciler removes it from containers of earlier releases.
-        if let legacyHash { labels?[SpecificationHash.label] = legacyHash }
-        if let service, specification == SpecificationHash(of: service, withLabels: true) {
-            specification = SpecificationHash(of: service)
+        let service = container.extensions[ServiceExtension.key].flatMap {
+            try? ServiceExtension.decode($0.value).decodedSpec
         }
+        let hash = container.extensions[hashExtension].map { String(decoding: $0.value, as: UTF8.self) }
         return ObservedContainer(
             id: container.id,
             task: task,
-            specification: specification,
-            grace: message?.stopGracePeriod.duration,
-            labels: labels
+            specification: hash.map { SpecificationHash($0) },
+            grace: service?.stopGracePeriod,
+            labels: service?.labels
         )
     }
 }
@@ -200,16 +192,9 @@ extension ContainerRuntime {
         guard let container = try await container(id.description) else {
             throw Cause(.notFound, "container \(id) not found")
         }
-        let needsAdmin: Bool
-        if let role = container.labels[ContainerLabels.role] {
-            needsAdmin = role != AccessRole.deploy.rawValue
-        } else {
-            // Earlier releases did not set the label.
-            let stored = container.extensions[ContainerdPort.serviceExtension]
-            let service = stored.flatMap { try? Service(RuntimeService(serializedBytes: $0.value)) }
-            needsAdmin = service.map { requester.policy.needsAdmin(containerOf: $0) } ?? true
+        if container.labels[ContainerLabels.role] != AccessRole.deploy.rawValue {
+            try requester.requireAdmin(because: "container \(id) has privileges on its node")
         }
-        if needsAdmin { try requester.requireAdmin(because: "container \(id) has privileges on its node") }
     }
 }
 

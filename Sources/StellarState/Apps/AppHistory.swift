@@ -104,19 +104,7 @@ extension Revision {
     }
 
     private static func fields(of new: Service, since old: Service) -> [String] {
-        let (new, old) = (members(of: new), members(of: old))
-        return Set(new.keys).union(old.keys).sorted().compactMap { field in
-            guard new[field] != old[field] else { return nil }
-            guard field == "image", case .string(let now)? = new[field], case .string(let before)? = old[field] else {
-                return field
-            }
-            return "image \(short(before)) → \(short(now))"
-        }
-    }
-
-    private static func members(of service: Service) -> [String: JSONNode.Value] {
-        guard case .object(let members) = AppFile.node(of: service).value else { return [:] }
-        return Dictionary(members.map { ($0.name, $0.node.value) }) { first, _ in first }
+        new.changedFields(since: old).map { $0 == "image" ? "image \(short(old.image)) → \(short(new.image))" : $0 }
     }
 
     /// An image name without Docker Hub's default prefix.

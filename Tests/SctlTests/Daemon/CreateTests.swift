@@ -38,7 +38,8 @@ struct CreateTests {
             let request = try #require(daemon.requests.first)
             #expect(
                 request.hasPrefix(
-                    #"CreateStream: name: "example" services { name: "redis" image: "docker.io/library/redis:alpine""#
+                    #"CreateStream: name: "example" spec: "{\"name\":\"example\",\"services\":[{\"name\":\"redis\","#
+                        + #"\"image\":\"docker.io/library/redis:alpine\""#
                 )
             )
 
@@ -125,6 +126,7 @@ struct CreateTests {
             #expect(transcript.out == "")
             #expect(transcript.error == "")
             #expect(daemon.requests.map { $0.prefix(7) } == ["Create:"])
+            #expect(daemon.requests.allSatisfy { $0.contains(#"services { name: "redis""#) && !$0.contains("spec:") })
         }
     }
 

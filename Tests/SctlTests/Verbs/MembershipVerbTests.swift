@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
@@ -97,8 +98,7 @@ struct MembershipVerbTests {
             .with { app in
                 app.name = name
                 app.services = [.with { ($0.name, $0.node) = ("\(name).web.0", node) }]
-                app.definition.name = name
-                app.definition.services = [.with { ($0.name, $0.node) = ("web", node) }]
+                app.definition = .init(App(name: name, services: [Service(name: "web", image: "web", node: node)]))
             }
         }
         let apps = [app("bad", on: "dead"), app("good", on: "dead"), app("other", on: "a")]
@@ -128,7 +128,8 @@ struct MembershipVerbTests {
             #expect(
                 daemon.requests.filter { $0.hasPrefix("CreateStream:") }
                     == ["bad", "good"].map {
-                        #"CreateStream: name: "\#($0)" services { name: "web" } keep_images: true"#
+                        #"CreateStream: name: "\#($0)" keep_images: true spec: "{\"name\":\"\#($0)\",\"services\":"#
+                            + #"[{\"name\":\"web\",\"image\":\"docker.io/library/web:latest\",\"replicas\":1}]}""#
                     }
             )
             #expect(transcript.error.contains("bad: no node has room"), "\(transcript.error)")

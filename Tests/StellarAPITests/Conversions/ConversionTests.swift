@@ -40,6 +40,42 @@ import Testing
             {"name": "bare", "image": "bare", "health_check": {"type": "none"}}]}
         """
 
+    /// A service that uses every setting of the original's messages.
+    static let original = Service(
+        name: "web",
+        image: "localhost:5000/shop/web:1.2",
+        runtime: "io.containerd.runtime.v1.linux",
+        snapshotter: "native",
+        node: "ctr-01",
+        process: Service.Process(uid: 0, gid: 7, args: ["/bin/web"], env: ["A=1"]),
+        labels: ["tier": "front"],
+        mounts: [Mount(source: "/srv", destination: "/data", options: ["ro"])],
+        endpoints: [
+            Endpoint(
+                service: "www",
+                protocol: .http,
+                host: "shop.example.com",
+                port: 8080,
+                http: Endpoint.HTTP(
+                    tls: true,
+                    timeouts: .seconds(90),
+                    proxyTryDuration: .milliseconds(250),
+                    proxyFailTimeout: .seconds(10),
+                    limits: "1MB",
+                    proxyUpstreamHeaders: ["X-A": "1", "X-B": "2"]
+                )
+            )
+        ],
+        replicas: 3,
+        placementPreference: PlacementPreference(nodeIDs: ["ctr-00"], labels: ["zone": "a"]),
+        restart: .never
+    )
+
+    @Test func theOriginalsFormatKeepsItsSettings() throws {
+        let app = App(name: "shop", labels: ["env": "prod"], services: [Self.original])
+        #expect(try App(request: ApplicationCreateRequest(inOriginalFormat: app)) == app)
+    }
+
     @Test func appIsTheSameAfterTheWire() throws {
         let app = try AppFile.parse(Self.file)
         let bytes: [UInt8] = try ApplicationCreateRequest(app).serializedBytes()
@@ -133,15 +169,15 @@ import Testing
         #expect(!RuntimeEndpoint(app.services[0].endpoints[2]).hasEndpointConfig)
         // A type URL with a prefix is accepted, too.
         endpoint.endpointConfig.typeURL = "type.googleapis.com/" + endpoint.endpointConfig.typeURL
-        var service = RuntimeService(app.services[0])
+        var service = RuntimeService(inOriginalFormat: Self.original)
         service.endpoints[0] = endpoint
-        #expect(try Service(service) == app.services[0])
+        #expect(try Service(service) == Self.original)
     }
 
     @Test(arguments: [("transparent", true), ("websocket", true), ("fastcgi", false)])
     func presetsOfTheOriginalAreTheDefault(preset: String, isAccepted: Bool) throws {
-        let plain = try AppFile.parse(Self.file).services[0]
-        var service = RuntimeService(plain)
+        let plain = Self.original
+        var service = RuntimeService(inOriginalFormat: plain)
         var server = try RadiantServer(serializedBytes: service.endpoints[0].endpointConfig.value)
         server.preset = preset
         service.endpoints[0].endpointConfig.value = try server.serializedBytes()
@@ -149,18 +185,15 @@ import Testing
     }
 
     @Test func requestsAreCheckedByTheRulesOfTheFile() throws {
-        var request = ApplicationCreateRequest(try AppFile.parse(Self.file))
+        var request = ApplicationCreateRequest(inOriginalFormat: try AppFile.parse(Self.file))
         request.name = "Shop"
         request.services[0].endpoints[0].port = 70_000
         request.services[0].endpoints[0].endpointConfig.value = Data([0xFF])
         request.services[0].endpoints[2].endpointConfig.typeURL = "x.y.Z"
         request.services[0].endpoints[3].protocol = .UNRECOGNIZED(9)
-        request.services[0].stopGracePeriod.seconds = -1
-        request.services[1].process.uid = 5
-        request.services[1].healthCheck.kind = .UNRECOGNIZED(8)
-        request.services[2].healthCheck.interval.seconds = .max
+        request.services[0].endpoints[1].clearEndpointConfig()
+        request.services[1].process.uid = .max
         request.services[2].replicas = .max
-        request.services[2].restartPolicy.condition = .UNRECOGNIZED(7)
         request.services.append(RuntimeService())
         do {
             _ = try App(request: request)
@@ -169,8 +202,7 @@ import Testing
             #expect(
                 error.errors.map(\.path) == [
                     "name", "services[0].endpoints[0].port", "services[0].endpoints[3].protocol",
-                    "services[0].stop_grace_period", "services[1].process.user", "services[1].health_check.type",
-                    "services[2].replicas", "services[2].restart.condition", "services[2].health_check.interval",
+                    "services[1].process.uid", "services[2].replicas",
                     "services[5].image", "services[5].name",
                     "services[0].endpoints[0].endpoint_config", "services[0].endpoints[2].endpoint_config",
                 ]
@@ -179,6 +211,23 @@ import Testing
         }
         #expect(throws: AppFileErrors.self) { try App(request: ApplicationCreateRequest()) }
         #expect(throws: AppFileErrors.self) { try Service(RuntimeService()) }
+    }
+
+    @Test func specsAreCheckedByTheRulesOfTheFile() throws {
+        var request = ApplicationCreateRequest(try AppFile.parse(Self.file))
+        for (valid, invalid) in [
+            (#""1.5s""#, #""-1s""#), (#""on-failure""#, #""7""#), (#""user":"www""#, #""user":"www","uid":5"#),
+            (#""type":"exec""#, #""type":"8""#), (#""port":5432,"interval":"30s""#, #""port":5432,"interval":"25h""#),
+        ] {
+            request.spec.replace(valid, with: invalid)
+        }
+        let errors = #expect(throws: AppFileErrors.self) { try App(request: request) }
+        #expect(
+            errors?.errors.map(\.path) == [
+                "services[0].restart.condition", "services[0].stop_grace_period", "services[1].process.user",
+                "services[1].health_check.type", "services[2].health_check.interval",
+            ]
+        )
     }
 
     @Test func nodes() {

@@ -25,7 +25,7 @@ import Testing
 
     @Test func everyExampleIsAValidApp() throws {
         let examples = Self.blocks(try Self.document())
-        #expect(examples.count == 5)
+        #expect(examples.count == 6)
         for example in examples {
             let app = try AppFile.parse(example)
             #expect(try AppFile.parse(AppFile.encode(app)) == app)
@@ -64,7 +64,19 @@ import Testing
 
     @Test func documentHasEveryField() throws {
         let text = try Self.document()
-        for field in AppDecoder.Fields.all {
+        func names(in schema: JSONNode) -> [String] {
+            if case .array(let schemas) = schema.value { return schemas.flatMap(names) }
+            guard case .object(let keywords) = schema.value else { return [] }
+            return keywords.flatMap { keyword in
+                guard keyword.name == "properties", case .object(let members) = keyword.node.value else {
+                    return names(in: keyword.node)
+                }
+                return members.flatMap { [$0.name] + names(in: $0.node) }
+            }
+        }
+        let fields = Set(names(in: JSONNode(AppSchema.app.value)))
+        #expect(fields.isSuperset(of: ["services", "init", "soft", "certificate"]))
+        for field in fields.subtracting(ProcessLimit.knownNames).union(["cpu"]) {
             #expect(text.contains("`\(field)`"), "\(field) is missing")
         }
     }

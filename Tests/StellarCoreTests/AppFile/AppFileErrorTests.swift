@@ -395,7 +395,7 @@ import Testing
     /// Hints are for names that are not fields, in lower case.
     @Test func hintsDoNotHideFields() {
         let hints = Set(AppDecoder.serviceHints.keys)
-        #expect(hints.isDisjoint(with: AppDecoder.Fields.service))
+        #expect(hints.isDisjoint(with: ServiceField.names))
         #expect(hints.allSatisfy { $0 == $0.lowercased() })
         for hint in hints {
             #expect(Self.errors(#"{"name":"a","services":[{"name":"b","image":"c","\#(hint)":1}]}"#).count == 1)

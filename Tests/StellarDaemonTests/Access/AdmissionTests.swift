@@ -119,8 +119,11 @@ import Testing
     }
 
     @Test func nothingShownBetraysASecret() {
-        let container = RuntimeContainer.with { $0.labels = [SpecificationHash.label: "1", "tier": "front"] }
-        #expect(container.withoutSecrets.labels == ["tier": "front"])
+        let container = RuntimeContainer.with { container in
+            container.labels = ["tier": "front"]
+            container.extensions = ["stellar.io/extensions/Hash": .init()]
+        }
+        #expect(container.withoutSecrets == .with { $0.labels = ["tier": "front"] })
         let app = ApplicationApp.with { app in
             (app.rollbackReason, app.rollout.reason) = ("secret", "secret")
             app.services = [.with { ($0.status.reason, $0.status.healthReason) = ("secret", "secret") }]
@@ -188,13 +191,25 @@ import Testing
     @Test func viewSeesNoPasswordsAndHeaders() throws {
         var service = Service.sample("web")
         let secret = ["a": "secret"]
+        let users = ["a": "$2a$14$secret" + String(repeating: "x", count: 47)]
         service.endpoints = [
             endpoint {
-                ($0.users, $0.headers, $0.proxyUpstreamHeaders, $0.directives) = (secret, secret, secret, ["secret"])
+                ($0.users, $0.headers, $0.proxyUpstreamHeaders, $0.directives) = (users, secret, secret, ["secret"])
             }
         ]
-        let app = ApplicationApp.with { ($0.services, $0.definition.services) = ([.init(service)], [.init(service)]) }
+        service.process.env = ["A=secret"]
+        service.healthCheck = HealthCheck(probe: .http(.init(port: 80, headers: secret)))
+        var app = ApplicationApp()
+        app.services = [RuntimeService(service), RuntimeService(service)]
+        app.definition = ApplicationCreateRequest(App(name: "shop", services: [service]))
         #expect(try (app.serializedBytes() as [UInt8]).contains("secret".utf8))
+        #expect(try !(app.withoutSecrets.serializedBytes() as [UInt8]).contains("secret".utf8))
+        #expect(app.withoutSecrets.services.map { $0.endpoints.map(\.host) } == [["a.test"], ["a.test"]])
+        #expect(app.withoutSecrets.definition.decodedSpec?.services.first?.endpoints.map(\.host) == ["a.test"])
+
+        // A spec that cannot be decoded cannot be redacted either.
+        app.services[0].spec += "}"
+        app.definition.spec += "}"
         #expect(try !(app.withoutSecrets.serializedBytes() as [UInt8]).contains("secret".utf8))
     }
 

@@ -1,0 +1,135 @@
+public import StellarCore
+import StellarPlatform
+import SwiftProtobuf
+
+// Writes the protobuf fields that the original Stellar's clients read. This format gets no new settings.
+
+extension ApplicationCreateRequest {
+    /// Creates a request for the original's daemon. Settings that the original does not have are lost.
+    package init(inOriginalFormat app: App) {
+        self.init()
+        name = app.name
+        labels = app.labels.list
+        services = app.services.map { RuntimeService(inOriginalFormat: $0) }
+    }
+}
+
+extension RuntimeService {
+    package init(inOriginalFormat service: Service) {
+        self.init()
+        name = service.name
+        image = service.image
+        runtime = service.runtime
+        snapshotter = service.snapshotter
+        node = service.node ?? ""
+        if let uid = service.process.uid { process.uid = uid }
+        if let gid = service.process.gid { process.gid = gid }
+        process.args = service.process.args
+        process.env = service.process.env
+        labels = service.labels.list
+        network = service.network
+        mounts = service.mounts.map { RuntimeMount($0) }
+        endpoints = service.endpoints.map { RuntimeEndpoint($0) }
+        replicas = UInt64(max(0, service.replicas))
+        if let preference = service.placementPreference {
+            placementPreference.nodeIds = preference.nodeIDs
+            placementPreference.labels = preference.labels.dictionary
+        }
+        restart = service.restart.condition != .never
+    }
+}
+
+extension RuntimeMount {
+    init(_ mount: Mount) {
+        self.init()
+        type = mount.type
+        source = mount.source
+        destination = mount.destination
+        options = mount.options
+    }
+}
+
+extension RuntimeEndpoint {
+    /// Creates the message of an endpoint. Its HTTP configuration is an Any with a bare type URL.
+    public init(_ endpoint: Endpoint) {
+        self.init()
+        service = endpoint.service
+        switch endpoint.protocol {
+        case .tcp: self.protocol = .tcp
+        case .udp: self.protocol = .udp
+        case .http: self.protocol = .http
+        }
+        host = endpoint.host ?? ""
+        port = UInt32(endpoint.port)
+        if let http = endpoint.http {
+            endpointConfig = .bare(RadiantServer.bareTypeURL, RadiantServer(http))
+        }
+    }
+}
+
+extension RadiantServer {
+    /// The type URL without a prefix, as in clients of the original.
+    public static let bareTypeURL = "io.stellarproject.radiant.api.v1.Server"
+
+    init(_ http: Endpoint.HTTP) {
+        self.init()
+        tls = http.tls
+        if let value = http.timeouts { timeouts = .init(clamping: value) }
+        if let value = http.proxyTryDuration { proxyTryDuration = .init(clamping: value) }
+        if let value = http.proxyFailTimeout { proxyFailTimeout = .init(clamping: value) }
+        limits = http.limits
+        proxyUpstreamHeaders = http.proxyUpstreamHeaders
+        path = http.path
+        policy = RadiantPolicy(http.policy)
+        insecureSkipVerify = http.skipsVerification
+    }
+}
+
+extension RadiantPolicy {
+    init(_ policy: Endpoint.HTTP.Policy) {
+        switch policy {
+        case .random: self = .random
+        case .leastConnections: self = .leastConn
+        case .roundRobin: self = .roundRobin
+        case .clientHash: self = .ipHash
+        case .pathHash: self = .uriHash
+        }
+    }
+
+    /// The word of the app file, also for policies that it refuses.
+    var word: String {
+        switch self {
+        case .first: "first"
+        case .header: "header"
+        default: Endpoint.HTTP.Policy.allCases.first { RadiantPolicy($0) == self }?.rawValue ?? "\(rawValue)"
+        }
+    }
+}
+
+extension Google_Protobuf_Any {
+    /// An Any of a message, with a type URL without `type.googleapis.com/`.
+    static func bare(_ typeURL: String, _ message: some Message) -> Google_Protobuf_Any {
+        var any = Google_Protobuf_Any()
+        any.typeURL = typeURL
+        any.value = Data(message.deterministicBytes())
+        return any
+    }
+}
+
+extension Message {
+    /// The encoded message, with maps in the order of their keys.
+    func deterministicBytes() -> [UInt8] {
+        var options = BinaryEncodingOptions()
+        options.useDeterministicOrdering = true
+        // why: encoding throws only for missing required fields, which proto3 does not have.
+        return (try? serializedBytes(options: options)) ?? []
+    }
+}
+
+extension Google_Protobuf_Duration {
+    /// Creates the duration in whole nanoseconds, clamped to the range of Go's durations.
+    package init(clamping duration: Duration) {
+        let nanoseconds = GoDuration.nanoseconds(of: duration)
+        self.init(seconds: nanoseconds / 1_000_000_000, nanos: Int32(nanoseconds % 1_000_000_000))
+    }
+}

@@ -1,0 +1,116 @@
+// The rules of the field table for values that are only partly privileged or partly secret.
+
+// MARK: Privileges
+
+extension Mount {
+    func privileges(allowedMounts: [String]) -> [String] {
+        let found = Self.privileges(ofDestination: destination)
+        if isAllowed(by: allowedMounts) { return found }
+        return found + [type == "bind" ? "the mount of \(source) (see --allowed-mount)" : "a mount of type \(type)"]
+    }
+
+    /// runc trusts the files in /dev, /proc and /sys while it still runs as the node's root.
+    static func privileges(ofDestination path: String) -> [String] {
+        path.isKernelPath && path.pathParts != ["dev", "shm"] ? ["a mount at \(path)"] : []
+    }
+
+    /// Subdirectories of allowed directories are not allowed: another app could replace one with a symlink.
+    private func isAllowed(by allowedMounts: [String]) -> Bool {
+        switch type {
+        case "tmpfs", "mqueue": return Self.operations.isDisjoint(with: options)
+        case "bind":
+            let parts = source.pathParts
+            return allowedMounts.contains { $0.pathParts.elementsEqual(parts) { $0.utf8.elementsEqual($1.utf8) } }
+        default: return false
+        }
+    }
+}
+
+extension Endpoint {
+    static func privileges(of endpoints: [Endpoint]) -> [String] {
+        let settings = endpoints.compactMap(\.http)
+        var found: [String] = []
+        // Directives can read the keys of all certificates, and reach any address from the node.
+        if settings.contains(where: { !$0.directives.isEmpty }) { found.append("directives of the proxy") }
+        if settings.contains(where: \.readsHost) {
+            found.append("files or variables of the node in settings of the proxy")
+        }
+        return found
+    }
+}
+
+extension Endpoint.HTTP {
+    /// Caddy replaces `{file.PATH}` and `{env.NAME}` in headers.
+    fileprivate var readsHost: Bool {
+        if case .files = certificate { return true }
+        return [headers, proxyUpstreamHeaders].joined().contains { name, value in
+            ["{file.", "{env."].contains { (name + value).utf8.contains($0.utf8) }
+        }
+    }
+}
+
+extension Service {
+    /// With these sysctls, a container can use a neighbour's address (ip-sysctl.rst of Linux).
+    static func privileges(ofSysctls sysctls: [String: String]) -> [String] {
+        let spoofing = ["proxy_arp", "proxy_ndp", "nonlocal_bind"]
+        return sysctls.keys.filter { name in spoofing.contains { name.contains($0) } }.sorted().map {
+            "the sysctl \($0)"
+        }
+    }
+}
+
+// MARK: Secrets
+
+extension Service.Process {
+    /// The environment is secret.
+    var visibleParts: Self {
+        var process = Self(uid: uid, gid: gid, user: user, args: args, workdir: workdir)
+        process.entrypoint = entrypoint
+        process.command = command
+        return process
+    }
+}
+
+extension Endpoint {
+    /// Passwords, headers and directives are secret.
+    var visibleParts: Self {
+        var endpoint = Self(service: service, protocol: `protocol`, host: host, port: port)
+        guard let http else { return endpoint }
+        var visible = HTTP(
+            tls: http.tls,
+            timeouts: http.timeouts,
+            proxyTryDuration: http.proxyTryDuration,
+            proxyFailTimeout: http.proxyFailTimeout,
+            limits: http.limits
+        )
+        visible.path = http.path
+        visible.stripsPath = http.stripsPath
+        visible.certificate = http.certificate
+        visible.policy = http.policy
+        visible.upstream = http.upstream
+        visible.skipsVerification = http.skipsVerification
+        visible.compresses = http.compresses
+        endpoint.http = visible
+        return endpoint
+    }
+}
+
+extension HealthCheck {
+    /// The headers of an HTTP check are secret.
+    var visibleParts: Self {
+        let visible: Probe =
+            switch probe {
+            case .exec, .tcp, .grpc, .none: probe
+            case .http(let request):
+                .http(Request(port: request.port, path: request.path, status: request.status, body: request.body))
+            }
+        return Self(
+            probe: visible,
+            interval: interval,
+            timeout: timeout,
+            startPeriod: startPeriod,
+            startInterval: startInterval,
+            retries: retries
+        )
+    }
+}

@@ -1,0 +1,446 @@
+extension ServiceField {
+    /// The field table. CONTRIBUTING.md explains how to add a row.
+    ///
+    /// The order of the rows is the order of the encoded file. Reordering them changes ``SpecificationHash``, which would
+    /// recreate running containers.
+    static let all: [ServiceField] = [
+        ServiceField(
+            "name",
+            \.name,
+            summary: "The name of the service: a DNS label.",
+            format: .required(AppSchema.name) { $0.requiredName($1.fields, $1.name, of: "the service") },
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "image",
+            \.image,
+            summary: "The image reference, such as redis:alpine.",
+            format: .required(.string) { $0.image($1.fields) },
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "pull_policy",
+            \.pullPolicy,
+            summary: "When to ask the registry which image the tag names.",
+            format: .optional(.choice("a pull policy")),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "runtime",
+            \.runtime,
+            summary: "The containerd runtime.",
+            format: .text { $0.runtime($1.fields) },
+            change: .recreatesContainer,
+            role: .adminIf { runtime, _ in runtime.hasSlash ? ["runtime \(runtime)"] : [] },
+            visibility: .visible
+        ),
+        ServiceField(
+            "snapshotter",
+            \.snapshotter,
+            summary: "The containerd snapshotter.",
+            format: .text { $0.identifier($1.fields, $1.name, "a snapshotter such as \"overlayfs\"") },
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "node",
+            \.node,
+            summary: "The id of the node that must run every replica.",
+            format: .optional(.text { $0.nodeID($1.fields) }),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "process",
+            \.process,
+            summary: "The program, its user and its environment.",
+            format: FieldFormat(
+                schema: AppSchema.process,
+                decode: { $0.process($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .only(\.visibleParts)
+        ),
+        ServiceField(
+            "labels",
+            \.labels,
+            summary: "Labels of each container, as key=value.",
+            format: FieldFormat(
+                schema: .strings,
+                decode: { $0.labels($1.fields, $1.name, reserved: true) },
+                encode: { .strings($0.list) }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "network",
+            \.network,
+            summary: "If false, the containers have only a loopback interface.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "mounts",
+            \.mounts,
+            summary: "Host directories and other file systems to mount.",
+            format: FieldFormat(
+                schema: .list(of: AppSchema.mount),
+                decode: { $0.mounts($1.fields) },
+                encode: { .array($0.map(AppFile.node(of:))) }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { mounts, allowed in mounts.flatMap { $0.privileges(allowedMounts: allowed) } },
+            visibility: .visible
+        ),
+        ServiceField(
+            "volumes",
+            \.volumes,
+            summary: "Directories in which each replica keeps its data.",
+            format: FieldFormat(
+                schema: .list(of: .anyOf(.string, AppSchema.volume)),
+                decode: { $0.volumes($1.fields, beside: $1.service.mounts) },
+                encode: { .array($0.map(AppFile.node(of:))) }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { volumes, _ in volumes.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            visibility: .visible
+        ),
+        ServiceField(
+            "endpoints",
+            \.endpoints,
+            summary: "Ports that are announced in DNS or served by the proxy.",
+            format: FieldFormat(
+                schema: .list(of: AppSchema.endpoint),
+                decode: { $0.endpoints($1.fields) },
+                encode: { .array($0.map(AppFile.node(of:))) }
+            ),
+            change: .keepsContainer,
+            role: .adminIf { endpoints, _ in Endpoint.privileges(of: endpoints) },
+            visibility: .only { $0.map(\.visibleParts) }
+        ),
+        ServiceField(
+            "ports",
+            \.ports,
+            summary: "Ports to publish on the nodes, such as 8080:80.",
+            format: FieldFormat(
+                schema: .list(of: .anyOf(.string, AppSchema.port)),
+                decode: { $0.ports($1.fields) },
+                encode: { .array($0.map(AppFile.node(of:))) }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "mode",
+            \.isGlobal,
+            summary: "A global service has one replica on each node.",
+            format: .either("a mode", false: "replicated", true: "global"),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "replicas",
+            \.replicas,
+            summary: "The number of containers.",
+            format: FieldFormat(
+                schema: AppSchema.replicas,
+                decode: { $0.replicas(ofService: $1.service, $1.fields) },
+                encode: { .number("\($0)") }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "placement_preference",
+            \.placementPreference,
+            summary: "Which nodes may run the replicas, and how to spread them.",
+            format: .optional(
+                FieldFormat(
+                    schema: AppSchema.placementPreference,
+                    decode: { $0.placementPreference($1.fields) },
+                    encode: { AppFile.node(of: $0).value }
+                )
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "lost_after",
+            \.lostAfter,
+            summary: "How long a node is gone before its replicas start on other nodes. 0s is never.",
+            format: .duration(upTo: .seconds(86_400)),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "on_return",
+            \.onReturn,
+            summary: "Which replica stays when a lost node returns.",
+            format: .choice("a policy"),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        // Even the view role needs admin: the app's author would keep that access after their own was revoked.
+        ServiceField(
+            "api",
+            \.api,
+            summary: "The role with which the containers may use the API.",
+            format: .optional(.choice("a role")),
+            change: .recreatesContainer,
+            role: .admin,
+            visibility: .visible
+        ),
+        ServiceField(
+            "isolated",
+            \.isIsolated,
+            summary: "If true, other apps reach only the service's endpoints and ports.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "userns",
+            \.userNamespace,
+            summary: "With auto, root in the containers is an unprivileged user on the node.",
+            format: .choice("a user namespace"),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "availability",
+            \.runsOnce,
+            summary: "With once, a replica runs on at most one node, even during a network partition.",
+            format: .either("an availability", false: "always", true: "once"),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "restart",
+            \.restart,
+            summary: "When to restart a container whose process exits.",
+            format: FieldFormat(
+                schema: .anyOf(.boolean, AppSchema.restartCondition, AppSchema.restart),
+                decode: { $0.restart($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "update",
+            \.update,
+            summary: "How replicas are replaced in a rolling update.",
+            format: FieldFormat(
+                schema: AppSchema.update,
+                decode: { $0.update($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "resources",
+            \.resources,
+            summary: "Limits on CPU, memory and processes.",
+            format: FieldFormat(
+                schema: AppSchema.resources,
+                decode: { $0.resources($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { resources, _ in (resources.outOfMemoryScore ?? 0) < 0 ? ["an oom_score_adj below 0"] : []
+            },
+            visibility: .visible
+        ),
+        ServiceField(
+            "health_check",
+            \.healthCheck,
+            summary: "The check that decides whether a replica gets requests.",
+            format: .optional(
+                FieldFormat(
+                    schema: AppSchema.healthCheck,
+                    decode: { $0.healthCheck($1.fields) },
+                    encode: { AppFile.node(of: $0).value }
+                )
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .only { $0?.visibleParts }
+        ),
+        ServiceField(
+            "read_only",
+            \.readOnly,
+            summary: "If true, the root file system is read-only.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "capabilities",
+            \.capabilities,
+            summary: "Linux capabilities to add or drop.",
+            format: FieldFormat(
+                schema: AppSchema.capabilities,
+                decode: { $0.capabilities($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { capabilities, _ in capabilities.add.isEmpty ? [] : ["added capabilities"] },
+            visibility: .visible
+        ),
+        ServiceField(
+            "privileged",
+            \.privileged,
+            summary: "If true, the containers are as powerful as root on the node.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .admin,
+            visibility: .visible
+        ),
+        ServiceField(
+            "drain_timeout",
+            \.drainTimeout,
+            summary: "How long the proxy's requests may take to finish before the stop signal.",
+            format: .duration(upTo: Service.maximumDrainTimeout),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "stop_grace_period",
+            \.stopGracePeriod,
+            summary: "The time from the stop signal to SIGKILL.",
+            format: .duration(upTo: AppDecoder.maximumStopGracePeriod),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "stop_signal",
+            \.stopSignal,
+            summary: "The signal that asks the process to exit, such as SIGQUIT.",
+            format: .optional(.text { $0.stopSignal($1.fields) }),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "hostname",
+            \.hostname,
+            summary: "The host name. The default is the container's id.",
+            format: .optional(.text { $0.hostname($1.fields) }),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "extra_hosts",
+            \.extraHosts,
+            summary: "Additional entries of /etc/hosts, as NAME=ADDRESS.",
+            format: FieldFormat(
+                schema: .strings,
+                decode: { $0.extraHosts($1.fields) },
+                encode: { .strings($0.map { "\($0.name)=\($0.address)" }) }
+            ),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "ulimits",
+            \.ulimits,
+            summary: "Limits of the process; see getrlimit(2).",
+            format: FieldFormat(
+                schema: AppSchema.ulimits,
+                decode: { $0.ulimits($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "sysctls",
+            \.sysctls,
+            summary: "Kernel parameters of the container.",
+            format: FieldFormat(schema: .stringMap, decode: { $0.sysctls($1.fields) }, encode: { .map($0) }),
+            change: .recreatesContainer,
+            role: .adminIf { sysctls, _ in Service.privileges(ofSysctls: sysctls) },
+            visibility: .visible
+        ),
+        ServiceField(
+            "shm_size",
+            \.sharedMemory,
+            summary: "The size of /dev/shm.",
+            format: .optional(
+                FieldFormat(schema: .size, decode: { $0.bytes($1.fields, $1.name) }, encode: { .number("\($0)") })
+            ),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "logging",
+            \.logging,
+            summary: "How much of a container's output is kept.",
+            format: FieldFormat(
+                schema: AppSchema.logging,
+                decode: { $0.logging($1.fields) },
+                encode: { AppFile.node(of: $0).value }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "init",
+            \.hasInit,
+            summary: "If true, an init process forwards signals and reaps orphans.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "devices",
+            \.devices,
+            summary: "Devices of the node, such as /dev/ttyUSB0.",
+            format: FieldFormat(
+                schema: .strings,
+                decode: { $0.devices($1.fields) },
+                encode: { .strings($0.map { "\($0.source):\($0.destination):\($0.access)" }) }
+            ),
+            change: .recreatesContainer,
+            role: .admin,
+            visibility: .visible
+        ),
+    ]
+
+    static let names = all.map(\.name)
+}

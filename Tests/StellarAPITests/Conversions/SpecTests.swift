@@ -1,0 +1,59 @@
+import StellarAPI
+import StellarCore
+import SwiftProtobuf
+import Testing
+
+@Suite struct SpecTests {
+    private func request(services: String) -> ApplicationCreateRequest {
+        .with { ($0.name, $0.spec) = ("shop", #"{"name": "shop", "services": [\#(services)]}"#) }
+    }
+
+    private func errors(_ request: ApplicationCreateRequest) -> String {
+        #expect(throws: AppFileErrors.self) { try App(request: request) }?.description ?? ""
+    }
+
+    /// A login that is limited to some apps is checked against the request's name.
+    @Test(arguments: ["bank", ""])
+    func theNameMustBeThatOfTheSpec(name: String) {
+        var request = request(services: #"{"name": "web", "image": "a"}"#)
+        request.name = name
+        #expect(errors(request) == #"name: must be "shop", the name in the spec"#)
+    }
+
+    @Test func theTwoFormatsCannotBeMixed() {
+        let service = Service(name: "web", image: "a")
+        var request = ApplicationCreateRequest(App(name: "shop", services: [service]))
+        request.services = [RuntimeService(service)]
+        #expect(errors(request).hasPrefix("spec: cannot be combined"))
+        request.spec = ""
+        #expect(errors(request).hasPrefix("services[0].spec: "))
+    }
+
+    /// Field 126 was `isolated`.
+    @Test func unknownFieldsOfAServiceAreRefused() throws {
+        var request = ApplicationCreateRequest(
+            inOriginalFormat: App(name: "shop", services: [Service(name: "web", image: "a")])
+        )
+        try request.services[0].merge(serializedBytes: [0xF0, 0x07, 0x01] as [UInt8])
+        #expect(errors(request).hasPrefix("services[0]: has unknown fields"))
+    }
+
+    @Test func aSpecIsLimited() {
+        let spaces = String(repeating: " ", count: ApplicationCreateRequest.maximumSpecSize)
+        #expect(errors(request(services: spaces)).hasSuffix("the limit is 2097152"))
+        let values = String(repeating: "1,", count: ApplicationCreateRequest.maximumSpecValues) + "1"
+        #expect(errors(request(services: values)).hasSuffix("more than 50000 values"))
+    }
+
+    @Test func aRequestSaysWhichServicesKeepTheirScale() throws {
+        let services = """
+            {"name": "open", "image": "a"}, {"name": "null", "image": "a", "replicas": null},
+            {"name": "one", "image": "a", "replicas": 1}, {"name": "upper", "image": "a", "Replicas": 1},
+            {"name": "preferred", "image": "a", "placement_preference": {"replicas": 1}}
+            """
+        let spec = try AppSpec(request: request(services: services))
+        #expect(spec.servicesWithoutReplicas == ["open", "null"])
+        #expect(try AppSpec(request: ApplicationCreateRequest(spec)) == spec)
+        #expect(try AppSpec(request: ApplicationCreateRequest(spec.app)).servicesWithoutReplicas == [])
+    }
+}

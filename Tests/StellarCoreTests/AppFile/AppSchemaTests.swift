@@ -1,0 +1,69 @@
+import FoundationEssentials
+import StellarTestKit
+import Testing
+
+@testable import StellarCore
+
+@Suite struct AppSchemaTests {
+    /// Prints `true` or `false` for each of the documents in its arguments.
+    private static let validator = """
+        import json, sys, jsonschema
+        schema = json.load(open(sys.argv[1], encoding="utf-8"))
+        jsonschema.Draft7Validator.check_schema(schema)
+        for text in sys.argv[2:]:
+            print(json.dumps(jsonschema.Draft7Validator(schema).is_valid(json.loads(text))))
+        """
+
+    /// The documents that the published schema accepts.
+    private func accepted(_ documents: [String]) async throws -> [String] {
+        let schema = AppFileDocumentTests.root.appending(path: "Docs/app.schema.json").path
+        let output = try await ChildProcess.check("/usr/bin/python3", ["-c", Self.validator, schema] + documents)
+        let verdicts = output.split(separator: "\n")
+        #expect(verdicts.count == documents.count)
+        return zip(documents, verdicts).filter { $1 == "true" }.map(\.0)
+    }
+
+    @Test func thePublishedSchemaIsCurrent() throws {
+        let isCurrent = try AppFileDocumentTests.file("Docs/app.schema.json") == AppFile.schema
+        #expect(isCurrent, "run scripts/generate-schema.sh")
+    }
+
+    @Test func aFileCanNameItsSchema() throws {
+        let members = #""name": "a", "services": [{"name": "b", "image": "c"}]"#
+        #expect(try AppFile.parse(#"{"$schema": "app.schema.json", \#(members)}"#) == AppFile.parse("{\(members)}"))
+        #expect(throws: AppFileErrors.self) { try AppFile.parse(#"{"$schema": 1, \#(members)}"#) }
+    }
+
+    @Test(.requires(.jsonschema))
+    func acceptsTheExamplesAndWhatTheEncoderWrites() async throws {
+        func files(in directory: String, suffixes: [String]) throws -> [String] {
+            try FileManager.default.contentsOfDirectory(
+                atPath: AppFileDocumentTests.root.appending(path: directory).path
+            )
+            .filter { name in suffixes.contains { name.hasSuffix($0) } }
+            .map { try AppFileDocumentTests.file("\(directory)/\($0)") }
+        }
+        let documents = try files(in: "Docs", suffixes: [".md"]) + [AppFileDocumentTests.file("README.md")]
+        var examples = try files(in: "Examples", suffixes: [".json", ".conf"])
+        examples += documents.flatMap(AppFileDocumentTests.blocks).filter { $0.contains("\"services\"") }
+        examples += try examples.map { String(decoding: AppFile.encode(try AppFile.parse($0)), as: UTF8.self) }
+        #expect(examples.count >= 20)
+        #expect(Set(examples).subtracting(try await accepted(examples)) == [])
+    }
+
+    @Test(.requires(.jsonschema))
+    func rejectsMistakes() async throws {
+        let mistakes = [
+            #""instances": 2"#, #""replicas": "2""#, #""replicas": 10001"#, #""pull_policy": "sometimes""#,
+            #""lost_after": "30""#, #""process": {"environment": []}"#, #""endpoints": [{"service": "x"}]"#,
+            #""endpoints": [{"service": "x", "port": 70000}]"#, #""mounts": [{"type": "tmpfs", "destination": "t"}]"#,
+        ]
+        let files =
+            mistakes.map { #"{"name": "a", "services": [{"name": "b", "image": "c", \#($0)}]}"# } + [
+                #"{"name": "a", "services": []}"#, #"{"name": "a", "services": [{"name": "b"}]}"#,
+                #"{"name": "A", "services": [{"name": "b", "image": "c"}]}"#,
+            ]
+        #expect(try await accepted(files) == [])
+        #expect(files.filter { (try? AppFile.parse($0)) != nil } == [])
+    }
+}
