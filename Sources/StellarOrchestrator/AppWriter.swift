@@ -22,7 +22,7 @@ struct AppWriter {
         let versions = placementVersions(of: name, replicas: desired?.assignment ?? Assignment())
         desired?.placementVersions = versions
         let history = AppHistory.changes(to: name, from: previous, to: desired, in: context.store)
-        let changes = [StoreChange(StoreBucket.apps, name, desired?.encoded)] + history
+        let changes = [Tables.apps.put(desired, at: name)] + history
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
         context.events.add(name, desired?.commandText ?? "delete")
         logEvents(from: previous, to: desired)
@@ -39,7 +39,7 @@ struct AppWriter {
         var rank: RolloutStatusKey.Rank = desired.hasSucceeded ? .succeeded : .provisional
         if isWatched, desired.rollout?.state != .running { rank = .reported }
         let key = RolloutStatusKey(app: name, command: basis.command, rank: rank)
-        var changes = [StoreChange(key.storeKey, desired.encoded)]
+        var changes = [Tables.rollouts.put(desired, at: key)]
         if let previous, previous.rollbackReason.isEmpty, !desired.rollbackReason.isEmpty {
             changes += AppHistory.mark(previous, failure: desired.rollbackReason, in: context.store)
         }
@@ -62,7 +62,7 @@ struct AppWriter {
         let changes = ids.sorted().map { id in
             let generation = (previous.placementVersions[id]?.generation ?? 0) &+ (completesVolumeMove ? 1 : 0)
             let placement = ReplicaPlacement(of: id, in: desired, command: basis.command)
-            return StoreChange(PlacementKey(replica: id, generation: generation).storeKey, placement.encoded)
+            return Tables.placements.put(placement, at: PlacementKey(replica: id, generation: generation))
         }
         guard try await write(changes, of: name, after: basis) != nil else { return nil }
         logEvents(from: previous, to: desired)
@@ -72,8 +72,8 @@ struct AppWriter {
     /// The placement records that a new revision takes into account, including those left over from a deleted app.
     private func placementVersions(of name: String, replicas: Assignment) -> [ContainerID: PlacementVersion] {
         var versions = (context.cache.current.apps[name]?.placementVersions ?? [:]).filter { replicas[$0.key] != nil }
-        for entry in context.store.entries(StoreBucket.placements, prefix: name + ".") {
-            guard let key = PlacementKey(entry.key) else { continue }
+        for entry in context.store.entries(in: Tables.placements, prefix: name + ".") {
+            guard let key = Tables.placements.key(of: entry) else { continue }
             let version = PlacementVersion(generation: key.generation, write: AppVersion.Write(entry))
             versions[key.replica] = max(versions[key.replica] ?? version, version)
         }

@@ -16,14 +16,21 @@ struct RecordCollector {
 
     let context: OrchestratorContext
 
+    /// This runs on a timer because it waits for the other nodes' confirmations, which have no change feed.
     func run() async {
-        while (try? await context.clock.sleep(for: Self.period)) != nil {
-            await correctHistory()
-            await collect()
+        let controller = Controller(
+            failure: "cannot delete obsolete records",
+            interval: Self.period,
+            clock: context.clock,
+            logger: context.logger
+        )
+        await controller.run(waitsFirst: true) {
+            try await correctHistory()
+            try await collect()
         }
     }
 
-    private func collect() async {
+    private func collect() async throws {
         let store = context.store
         let obsolete = ObsoleteRecords(in: store)
         guard !obsolete.entries.isEmpty,
@@ -32,17 +39,16 @@ struct RecordCollector {
             })
         else { return }
         let unchanged = obsolete.entries.filter { store.entry($0.key.bucket, $0.key.key) == $0 }
-        // After a failure or a crash, the next pass deletes them again.
-        _ = try? await store.write(unchanged.map { StoreChange($0.key, nil) }, durability: .lazy) { _ in }
+        try await store.write(unchanged.map { StoreChange($0.key, nil) }, durability: .lazy) { _ in }
     }
 
     /// Clears the failure that an isolated node recorded for a revision whose rollout succeeded elsewhere.
-    private func correctHistory() async {
+    private func correctHistory() async throws {
         let cache = context.cache.current
         for (name, desired) in cache.apps where desired.rollout == nil && desired.rollbackReason.isEmpty {
             guard cache.versions[name]?.status?.origin == context.node.id else { continue }
             let changes = AppHistory.mark(desired, failure: "", in: context.store)
-            if !changes.isEmpty { _ = try? await context.store.write(changes) }
+            if !changes.isEmpty { try await context.store.write(changes) }
         }
     }
 }
@@ -56,21 +62,17 @@ struct ObsoleteRecords: Sendable, Hashable {
 
 extension ObsoleteRecords {
     init(in store: some StorePort) {
-        for entry in store.entries(StoreBucket.rollouts) {
-            guard let key = RolloutStatusKey(entry.key) else { continue }
+        for entry in store.entries(in: Tables.rollouts) {
+            guard let key = Tables.rollouts.key(of: entry) else { continue }
             add(entry, of: key.app, writtenAfter: key.command, in: store) { _ in true }
         }
-        for entry in store.entries(StoreBucket.placements) {
-            guard let key = PlacementKey(entry.key), let placement = entry.value.flatMap({ ReplicaPlacement($0) })
-            else {
-                continue
-            }
-            add(entry, of: key.replica.app, writtenAfter: placement.command, in: store) { revision in
-                guard let value = revision.value else { return true }
+        for row in store.rows(in: Tables.placements) {
+            let (key, entry) = (row.key, row.entry)
+            add(entry, of: key.replica.app, writtenAfter: row.value.command, in: store) { revision in
+                guard revision.value != nil else { return true }
                 // A record that is still in use stays: its deletion could overwrite a concurrent move.
-                guard let desired = DesiredApp(value), let seen = desired.placementVersions[key.replica] else {
-                    return false
-                }
+                guard let desired = Tables.apps.row(revision)?.value, let seen = desired.placementVersions[key.replica]
+                else { return false }
                 return key.generation < seen.generation
                     || desired.assignment[key.replica] == nil && seen.write == AppVersion.Write(entry)
             }
@@ -84,7 +86,7 @@ extension ObsoleteRecords {
         in store: some StorePort,
         isReplacedBy: (StoreEntry) -> Bool
     ) {
-        guard let revision = store.entry(StoreBucket.apps, app) else {
+        guard let revision = store.entry(app, in: Tables.apps) else {
             // The store has already purged the app's tombstone, so the record's own node cleans up.
             if entry.origin == store.node, store.hasSynced { entries.append(entry) }
             return

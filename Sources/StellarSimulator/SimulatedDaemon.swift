@@ -8,16 +8,17 @@ import StellarStorage
 import StellarStore
 import StellarSystem
 
-/// One life of a daemon: the shipped store, books, reconciler, coordinator and views, on a simulated host, disk and clock.
+/// One run of a daemon: the real store and control plane, on a simulated host, disk and clock.
 final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a simulation
     let database: Database
     let store: ReplicatedStore
     let addresses: IPAllocator
     let directory: ServiceDirectory
-    let reconciler: Reconciler
-    let apps: Orchestrator
-    let view: AppsView
-    let node: LocalNode
+    let controlPlane: ControlPlane
+    var reconciler: Reconciler { controlPlane.agent }
+    var apps: Orchestrator { controlPlane.orchestrator }
+    var view: AppsView { controlPlane.view }
+    var node: LocalNode { LocalNode(reconciler: reconciler) }
     /// Events of containerd.
     let signals: AsyncStream<RuntimeSignal>.Continuation
     private let events: AsyncStream<RuntimeSignal>
@@ -49,9 +50,13 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
         )
         store.connect(peers)
         let leases = cluster.leaseTable(life.index, clock)
-        let (store, nodes) = (store, { @Sendable () async -> [NodeView] in cluster.views(of: life.index) })
-        reconciler = Reconciler(
+        let store = store
+        controlPlane = ControlPlane(
             node: own,
+            database: database,
+            cache: LiveAppCache(store: store, clock: clock, logger: Self.silent),
+            addresses: addresses,
+            directory: directory,
             runner: SlotRunner(
                 runtime: host,
                 network: host,
@@ -62,11 +67,6 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
                 sandbox: host,
                 clock: clock
             ),
-            book: LiveAppCache(store: store, clock: clock, logger: Self.silent),
-            journal: SlotJournal(database: database),
-            addresses: addresses,
-            directory: directory,
-            cluster: SimulatedClusterPort(life: life, cluster: cluster, store: store),
             leases: Leases(
                 own: own.id,
                 book: leases,
@@ -75,18 +75,13 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
                 clock: clock,
                 logger: Self.silent
             ),
+            cluster: SimulatedClusterPort(life: life, cluster: cluster, store: store),
+            environment: SimulatedEnvironment(life: life, cluster: cluster),
             events: EventLog { cluster.onEvent(life.index, $0) },
             clock: clock,
-            logger: Self.silent
+            logger: { _ in Self.silent }
         )
-        try await reconciler.load()
-        apps = Orchestrator(
-            agent: reconciler,
-            environment: SimulatedEnvironment(life: life, cluster: cluster),
-            logger: Self.silent
-        )
-        view = AppsView(reconciler: reconciler, nodes: nodes)
-        node = LocalNode(reconciler: reconciler)
+        try await controlPlane.agent.load()
         (events, signals) = AsyncStream.makeStream(of: RuntimeSignal.self)
         signals.yield(.resynchronize)
     }
@@ -97,8 +92,7 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             group.addTask { await self.store.run() }
             group.addTask { await self.store.synchronize(gossip: self.gossip, peers: self.peers) }
             group.addTask { await self.directory.run() }
-            group.addTask { await self.reconciler.run(events: self.events) }
-            group.addTask { await self.apps.run() }
+            group.addTask { await self.controlPlane.run(events: self.events) }
             group.addTask { await self.reconciler.reportStatus() }
             group.addTask { await self.reconciler.keepReporting(capacity) }
         }

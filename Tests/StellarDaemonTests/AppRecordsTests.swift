@@ -35,7 +35,7 @@ struct AppRecordsTests {
         of revision: StoreEntry
     ) -> StoreEntry {
         let key = RolloutStatusKey(app: "demo", command: AppVersion.Write(revision), rank: rank)
-        return entry(key.storeKey, desired(version).encoded, stamp)
+        return entry(Tables.rollouts.storeKey(key), desired(version).encoded, stamp)
     }
 
     /// Puts a replica of `basis` on a node.
@@ -51,7 +51,11 @@ struct AppRecordsTests {
         next.assignment[id] = node
         let command = AppVersion.Write(stamp: StoreStamp(rawValue: 1), origin: "n1")
         let key = PlacementKey(replica: id, generation: generation)
-        return entry(key.storeKey, ReplicaPlacement(of: id, in: next, command: command).encoded, stamp)
+        return entry(
+            Tables.placements.storeKey(key),
+            ReplicaPlacement(of: id, in: next, command: command).encoded,
+            stamp
+        )
     }
 
     /// Merges in two orders, which must agree.

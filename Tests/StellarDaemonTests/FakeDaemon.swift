@@ -13,9 +13,10 @@ import StellarTestKit
 /// The daemon's handling of apps, on a fake host and a real database, without API and gossip.
 struct FakeDaemon: Sendable {
     var store: ReplicatedStore
-    var reconciler: Reconciler
-    var apps: Orchestrator
-    var view: AppsView
+    var controlPlane: ControlPlane
+    var reconciler: Reconciler { controlPlane.agent }
+    var apps: Orchestrator { controlPlane.orchestrator }
+    var view: AppsView { controlPlane.view }
     var addresses: IPAllocator
     var directory: ServiceDirectory
     /// The events of containerd.
@@ -54,8 +55,12 @@ struct FakeDaemon: Sendable {
         try await addresses.load()
         try await addresses.use(try IPv4Subnet.parse("172.16.0.0/22"))
         directory = ServiceDirectory(store: store)
-        reconciler = Reconciler(
+        controlPlane = ControlPlane(
             node: node,
+            database: database,
+            cache: LiveAppCache(store: store, logger: logger),
+            addresses: addresses,
+            directory: directory,
             runner: SlotRunner(
                 runtime: host,
                 network: host,
@@ -65,12 +70,6 @@ struct FakeDaemon: Sendable {
                 puller: ImagePuller(runtime: host),
                 sandbox: host
             ),
-            book: LiveAppCache(store: store, logger: logger),
-            journal: SlotJournal(database: database),
-            addresses: addresses,
-            directory: directory,
-            cluster: FakeClusterPort(isWaiting: awaitsOthers),
-            recordsWait: recordsWait,
             leases: Leases(
                 own: node.id,
                 book: LeaseTable { _ in },
@@ -78,20 +77,21 @@ struct FakeDaemon: Sendable {
                 nodes: { [] },
                 logger: logger
             ),
+            cluster: FakeClusterPort(isWaiting: awaitsOthers),
+            environment: Environment(remote: remote, members: nodes),
             events: EventLog { _ in },
-            logger: logger
+            recordsWait: recordsWait,
+            clock: .system,
+            logger: { _ in logger }
         )
-        try await reconciler.load()
-        apps = Orchestrator(agent: reconciler, environment: Environment(remote: remote, members: nodes), logger: logger)
-        view = AppsView(reconciler: reconciler, nodes: nodes)
+        try await controlPlane.agent.load()
         (events, signals) = AsyncStream.makeStream(of: RuntimeSignal.self)
     }
 
     func run() async {
-        async let resumed: Void = apps.run()
         async let reported: Void = reconciler.reportStatus()
-        await reconciler.run(events: events)
-        _ = await (resumed, reported)
+        await controlPlane.run(events: events)
+        await reported
     }
 }
 

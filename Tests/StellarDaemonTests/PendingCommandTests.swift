@@ -115,7 +115,9 @@ import Testing
                 return other.store.pendingCommands(on: ["n1"], AppCache()).isEmpty ? nil : true
             }
             let later = PendingCommand.Record(command: .deploy(app))
-            try await other.store.write([StoreChange(NodeStatusKeys.commandKey("n3", "demo"), later.encoded)])
+            try await other.store.write([
+                StoreChange(PendingCommand.table.storeKey(NestedKey("n3", "demo")), later.encoded)
+            ])
             try await nodes.exchangeAll()
             hasImages.withLock { $0 = true }
             let error = await outcome as? AppError
@@ -148,7 +150,7 @@ import Testing
             }
             let pending = PendingCommand.Record(command: .deploy(app))
             let stamp = StoreStamp(rawValue: 1 << 40)
-            let key = NodeStatusKeys.commandKey("n1", "demo")
+            let key = PendingCommand.table.storeKey(NestedKey("n1", "demo"))
             try await nodes["n1"].store.take([StoreEntry(key, pending.encoded, stamp: stamp, origin: "n1")])
             // It goes on with one that no other command came after.
             try await eventually("the command has its outcome") {

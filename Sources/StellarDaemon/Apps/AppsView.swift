@@ -1,8 +1,8 @@
 package import StellarAPI
-package import StellarAgent
+import StellarAgent
 import StellarCore
 import StellarOrchestrator
-package import StellarState
+import StellarState
 import StellarStore
 import StellarSystem
 import SwiftProtobuf
@@ -13,11 +13,6 @@ package struct AppsView: Sendable {
     var reconciler: Reconciler
     /// All nodes, this one first.
     var nodes: @Sendable () async -> [NodeView]
-
-    package init(reconciler: Reconciler, nodes: @escaping @Sendable () async -> [NodeView]) {
-        self.reconciler = reconciler
-        self.nodes = nodes
-    }
 
     package func applications() async -> [ApplicationApp] {
         let picture = await picture()

@@ -1,8 +1,7 @@
-package import Logging
 import StellarAPI
-package import StellarAgent
+import StellarAgent
 import StellarCore
-package import StellarOrchestrator
+import StellarOrchestrator
 import StellarState
 import SwiftProtobuf
 
@@ -55,23 +54,5 @@ extension PeerNodeTakenPortsRequest {
                 }
             }
         }
-    }
-}
-
-extension Orchestrator {
-    /// Creates the orchestrator that runs beside an agent.
-    package init(agent: Reconciler, environment: any OrchestratorEnvironment, logger: Logger) {
-        self.init(
-            OrchestratorContext(
-                node: agent.node,
-                cache: agent.book,
-                agent: LocalNode(reconciler: agent),
-                environment: environment,
-                jobs: agent.queue,
-                events: agent.events,
-                clock: agent.clock,
-                logger: logger
-            )
-        )
     }
 }

@@ -34,7 +34,7 @@ extension DaemonParts {
         return [
             StoreService(store: store),
             AccessKeeper(context: context, parts: control.access, securing: control.securing, server: api.servers[0]),
-            ReconcileService(reconciler: runtime.reconciler, runtime: runtime.runtime, apps: apps),
+            ReconcileService(controlPlane: runtime.controlPlane, runtime: runtime.runtime),
             StatusService(
                 reconciler: runtime.reconciler,
                 names: names,

@@ -56,7 +56,7 @@ extension DaemonParts {
             ).service,
             ApplicationService(
                 apps: apps,
-                view: AppsView(reconciler: runtime.reconciler, nodes: { [operations] in await operations.nodes() }),
+                view: runtime.controlPlane.view,
                 proxy: proxyService,
                 problems: { await problems.current(.containers) },
                 permissions: control.permissions,

@@ -14,12 +14,13 @@ struct DaemonParts: Sendable {
     var runtime: RuntimeArea
     /// What all nodes are and say.
     var operations: ClusterOperations
-    var apps: Orchestrator
     /// What leads requests to replicas on this node: the proxy and published ports.
     var drain: ReplicaDrain
     var storeClients: StoreClients
     var control: AccessControl
     var bus = MessageBus()
+
+    var apps: Orchestrator { runtime.controlPlane.orchestrator }
 
     static func make(_ context: DaemonContext) async throws -> DaemonParts {
         let disk = try await StoreArea.open(context)
@@ -35,7 +36,6 @@ struct DaemonParts: Sendable {
             disk,
             network,
             gossip: cluster.gossip,
-            book: book,
             drain: drain,
             leases: try cluster.leases(context, disk, operations)
         )
@@ -48,7 +48,6 @@ struct DaemonParts: Sendable {
             network: network,
             runtime: runtime,
             operations: operations,
-            apps: apps(context, network, runtime, operations, proxy),
             drain: drain,
             storeClients: storeClients,
             control: AccessControl(
@@ -58,22 +57,6 @@ struct DaemonParts: Sendable {
                 events: runtime.reconciler.events
             ) { network.network.subnet }
         )
-    }
-
-    private static func apps(
-        _ context: DaemonContext,
-        _ network: NetworkArea,
-        _ runtime: RuntimeArea,
-        _ cluster: ClusterOperations,
-        _ proxy: NodeProxy
-    ) -> Orchestrator {
-        let environment = ClusterEnvironment(
-            cluster: cluster,
-            network: network.nodeNetwork,
-            proxy: proxy,
-            portHolder: network.portHolder
-        )
-        return Orchestrator(agent: runtime.reconciler, environment: environment, logger: context.logger("apps"))
     }
 
     private static func ports(

@@ -12,15 +12,14 @@ import UnixSignals
 
 /// The reconcile loop and the commands that an earlier run left, until the daemon stops. Containers go on without it.
 struct ReconcileService: Service {
-    var reconciler: Reconciler
+    var controlPlane: ControlPlane
     var runtime: ContainerRuntime
-    var apps: Orchestrator
 
     func run() async throws {
         let (signals, continuation) = AsyncStream.makeStream(of: RuntimeSignal.self)
         // Without containerd there are no events: the log should say so at once.
         continuation.yield(.resynchronize)
-        let (reconciler, apps, runtime, events) = (reconciler, apps, runtime, runtime.events())
+        let events = runtime.events()
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
                 group.addTask {
@@ -34,8 +33,7 @@ struct ReconcileService: Service {
                     }
                     continuation.finish()
                 }
-                group.addTask { await reconciler.run(events: signals) }
-                group.addTask { await apps.run() }
+                group.addTask { await controlPlane.run(events: signals) }
                 group.addTask { try? await runtime.endLeftCommands() }
             }
         }

@@ -5,24 +5,25 @@ import StellarRuntime
 import StellarState
 import StellarStore
 
-/// The containers of this node: containerd, and the reconciler that acts on it.
+/// The containers of this node: containerd, and the control plane that acts on it.
 struct RuntimeArea: Sendable {
     var runtime: ContainerRuntime
     var port: ContainerdPort
-    var reconciler: Reconciler
+    var controlPlane: ControlPlane
     var volumes: HostVolumes
     var guards: ContainerGuards
+
+    var reconciler: Reconciler { controlPlane.agent }
 
     static func make(
         _ context: DaemonContext,
         _ disk: StoreArea,
         _ network: NetworkArea,
         gossip: NodeGossip,
-        book: LiveAppCache,
         drain: ReplicaDrain,
         leases: Leases
     ) -> RuntimeArea {
-        let configuration = context.configuration
+        let (configuration, book) = (context.configuration, drain.book)
         let runtime = ContainerRuntime(
             address: configuration.containerdAddress,
             namespace: configuration.namespace,
@@ -42,12 +43,13 @@ struct RuntimeArea: Sendable {
         let port = port(configuration, runtime, volumes)
         let guards = ContainerGuards(context, disk, network.network, book)
         let runner = runner(configuration, port, network, guards)
-        let reconciler = reconciler(context, disk, runner, gossip: gossip, book: book, drain: drain, leases: leases)
+        let controlPlane = controlPlane(context, disk, network, runner, gossip: gossip, drain: drain, leases: leases)
+        let reconciler = controlPlane.agent
         context.problems.register(.node) { [LogProgram.problem].compactMap { $0 } }
         context.problems.register(.node) {
             await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
         }
-        return RuntimeArea(runtime: runtime, port: port, reconciler: reconciler, volumes: volumes, guards: guards)
+        return RuntimeArea(runtime: runtime, port: port, controlPlane: controlPlane, volumes: volumes, guards: guards)
     }
 
     private static func runner(
@@ -87,26 +89,33 @@ struct RuntimeArea: Sendable {
         )
     }
 
-    private static func reconciler(
+    private static func controlPlane(
         _ context: DaemonContext,
         _ disk: StoreArea,
+        _ network: NetworkArea,
         _ runner: SlotRunner,
         gossip: NodeGossip,
-        book: LiveAppCache,
         drain: ReplicaDrain,
         leases: Leases
-    ) -> Reconciler {
-        Reconciler(
+    ) -> ControlPlane {
+        ControlPlane(
             node: context.node,
-            runner: runner,
-            book: book,
-            journal: SlotJournal(database: disk.database),
+            database: disk.database,
+            cache: drain.book,
             addresses: disk.addresses,
             directory: disk.directory,
-            cluster: AgentCluster(gossip: gossip, store: disk.store, replicaDrain: drain),
+            runner: runner,
             leases: leases,
+            cluster: AgentCluster(gossip: gossip, store: disk.store, replicaDrain: drain),
+            environment: ClusterEnvironment(
+                cluster: drain.cluster,
+                network: network.nodeNetwork,
+                proxy: drain.proxy,
+                portHolder: network.portHolder
+            ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),
-            logger: context.logger("reconcile")
+            clock: context.clock,
+            logger: context.logger
         )
     }
 }

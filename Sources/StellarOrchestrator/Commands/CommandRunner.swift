@@ -107,16 +107,9 @@ package struct CommandRunner: Sendable {
     /// Resumes the commands that an earlier run of the daemon did not finish, until cancelled. A node that lost its disk learns
     /// of them from the other nodes, so they can turn up at any time.
     func resumePending() async {
-        let changes = context.store.changes(in: StoreBucket.nodes)
-        let prefix = NodeStatusKeys.commandPrefix(context.node.id)
-        await withDiscardingTaskGroup { group in
-            for command in await pending.interrupted().values { group.addTask { await resume(command) } }
-            for await news in changes {
-                if case .entries(let entries) = news, !entries.contains(where: { $0.key.key.hasPrefix(prefix) }) {
-                    continue
-                }
-                for command in await pending.interrupted().values { group.addTask { await resume(command) } }
-            }
+        let controller = Controller(failure: "cannot resume commands", clock: context.clock, logger: context.logger)
+        await controller.run(on: [context.store.changes(in: PendingCommand.table)]) {
+            for command in await pending.interrupted().values { context.jobs.submit { await resume(command) } }
         }
     }
 

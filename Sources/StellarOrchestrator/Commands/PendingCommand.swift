@@ -25,12 +25,12 @@ package struct PendingCommand: Sendable, Hashable {
 
     package var command: AppCommand { record.command }
 
-    init?(_ entry: StoreEntry) {
-        guard let node = NodeStatusKeys.node(ofCommand: entry.key.key), let record = entry.value.flatMap({ Record($0) })
-        else { return nil }
-        self.record = record
-        self.node = node
-        write = AppVersion.Write(entry)
+    static let table = Tables.pendingCommands(of: Record.self)
+
+    init(_ row: Table<NestedKey<String>, Record>.Row) {
+        record = row.value
+        node = row.key.parent
+        write = AppVersion.Write(row.entry)
     }
 
     /// Whether the app has a later revision, written by this command or by another.
@@ -40,8 +40,9 @@ package struct PendingCommand: Sendable, Hashable {
 extension StorePort {
     /// The latest pending command for each app, among those that `nodes` are running.
     package func pendingCommands(on nodes: some Sequence<String>, _ cache: AppCache) -> [String: PendingCommand] {
-        let commands = nodes.flatMap { entries(StoreBucket.nodes, prefix: NodeStatusKeys.commandPrefix($0)) }
-            .compactMap(PendingCommand.init).filter { !$0.isObsolete(in: cache) }
+        let commands = nodes.flatMap { rows(in: PendingCommand.table, under: $0) }.map(PendingCommand.init).filter {
+            !$0.isObsolete(in: cache)
+        }
         return Dictionary(commands.map { ($0.command.app, $0) }) { $0.write < $1.write ? $1 : $0 }
     }
 }
@@ -63,7 +64,7 @@ struct PendingCommands: Sendable {
         _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         let name = record.command.app
-        let key = NodeStatusKeys.commandKey(context.node.id, name)
+        let key = NestedKey(context.node.id, name)
         let basis = context.cache.current.versions[name]?.command
         return try await pulls.during(name) {
             let result = await withTaskGroup(of: Void.self) { group in
@@ -71,13 +72,13 @@ struct PendingCommands: Sendable {
                     guard (try? await context.clock.sleep(for: Self.publishDelay)) != nil,
                         context.cache.current.versions[name]?.command == basis
                     else { return }
-                    _ = try? await store.write([StoreChange(key, record.encoded)])
+                    _ = try? await store.write([PendingCommand.table.put(record, at: key)])
                 }
                 defer { group.cancelAll() }
                 do { return Swift.Result<Result, any Error>.success(try await body()) } catch { return .failure(error) }
             }
             // If the daemon is stopping, the record stays and the next start resumes the command.
-            if !Task.isCancelled, store.value(key.bucket, key.key) != nil { await delete([key]) }
+            if !Task.isCancelled, store.contains(key, in: PendingCommand.table) { await delete([key]) }
             return try result.get()
         }
     }
@@ -87,8 +88,8 @@ struct PendingCommands: Sendable {
     /// Also deletes the obsolete ones. They would look current again once the store purges a deleted app's tombstone.
     func interrupted() async -> [String: PendingCommand] {
         let cache = context.cache.current
-        let obsolete = store.entries(StoreBucket.nodes, prefix: NodeStatusKeys.commandPrefix(context.node.id)).filter {
-            PendingCommand($0).map { $0.isObsolete(in: cache) && !pulls.isRunning($0.command.app) } ?? false
+        let obsolete = store.rows(in: PendingCommand.table, under: context.node.id).filter {
+            PendingCommand($0).isObsolete(in: cache) && !pulls.isRunning($0.key.child)
         }
         if !obsolete.isEmpty { await delete(obsolete.map(\.key)) }
         return store.pendingCommands(on: [context.node.id], cache).filter { !pulls.isRunning($0.key) }
@@ -104,8 +105,8 @@ struct PendingCommands: Sendable {
     ///   - peers: the nodes whose pending deploys count too.
     func checkNotSuperseded(_ name: String, since start: AppVersion.Write?, peers: [String] = []) throws {
         let cache = context.cache.current
-        let key = NodeStatusKeys.commandKey(context.node.id, name)
-        let own = store.value(key.bucket, key.key).flatMap(PendingCommand.init)
+        let key = NestedKey(context.node.id, name)
+        let own = store.row(key, in: PendingCommand.table).map(PendingCommand.init)
         let deploy = own?.command.isDeploy == true ? own : nil
         if let latest = cache.versions[name]?.command,
             latest != start && cache.apps[name] == nil || deploy?.isObsolete(in: cache) == true
@@ -140,7 +141,7 @@ struct PendingCommands: Sendable {
         }
     }
 
-    private func delete(_ keys: [StoreKey]) async {
-        _ = try? await store.write(keys.map { StoreChange($0, nil) }, durability: .lazy) { _ in }
+    private func delete(_ keys: [NestedKey<String>]) async {
+        _ = try? await store.write(keys.map(PendingCommand.table.delete), durability: .lazy) { _ in }
     }
 }

@@ -7,7 +7,7 @@ import StellarSystem
 ///
 /// Every node runs one. An app's leader (``AppLeaders``) acts at once, and each later node in the ranking acts only if the work is
 /// still undone some seconds later.
-struct Rescheduler {
+actor Rescheduler {
     private typealias Instant = ContinuousClock.Instant
 
     private struct Replica: Hashable {
@@ -15,7 +15,7 @@ struct Rescheduler {
         var node: String
     }
 
-    /// How often to check the nodes' liveness.
+    /// How often to check the nodes' liveness, which has no change feed.
     static let period = Duration.seconds(1)
     /// The number of replicas that one node moves at a time, so that a failed node with many replicas does not overload the rest.
     private static let maximumMoves = 8
@@ -47,11 +47,16 @@ struct Rescheduler {
     }
 
     func run() async {
-        var rescheduler = self
-        while (try? await context.clock.sleep(for: Self.period)) != nil { await rescheduler.reconcile() }
+        let controller = Controller(
+            failure: "cannot move replicas",
+            interval: Self.period,
+            clock: context.clock,
+            logger: context.logger
+        )
+        await controller.run(waitsFirst: true) { await self.reconcile() }
     }
 
-    private mutating func reconcile() async {
+    private func reconcile() async {
         let nodes = await allNodes()
         let conditions = observe(nodes)
         let apps = context.cache.current.apps.filter { needsAttention($0.value, conditions) }
@@ -67,7 +72,7 @@ struct Rescheduler {
     }
 
     /// The nodes that gossip, the store or a placement mentions.
-    private mutating func allNodes() async -> [NodeView] {
+    private func allNodes() async -> [NodeView] {
         let now = context.clock.now
         if storedNodes.map({ $0.until <= now }) ?? true {
             storedNodes = (context.store.machines, now + Self.nodeListLifetime)
@@ -80,7 +85,7 @@ struct Rescheduler {
         return members + others.sorted().map(NodeView.unknown)
     }
 
-    private mutating func observe(_ nodes: [NodeView]) -> [String: ReschedulePlanner.NodeCondition] {
+    private func observe(_ nodes: [NodeView]) -> [String: ReschedulePlanner.NodeCondition] {
         let (store, now) = (context.store, context.clock.now)
         let broken = nodes.filter { $0.isUnfit || store.trouble(of: $0.id) != nil }
         absences.update(nodes, troubled: Set(broken.map(\.id)), now: now)
@@ -126,7 +131,7 @@ struct Rescheduler {
         }
     }
 
-    private mutating func reconcile(
+    private func reconcile(
         _ name: String,
         _ nodes: [NodeView],
         _ conditions: [String: ReschedulePlanner.NodeCondition],
@@ -179,7 +184,7 @@ struct Rescheduler {
     }
 
     /// The state of each moving replica, on both its old and its new node.
-    private mutating func observeMovingReplicas(
+    private func observeMovingReplicas(
         of desired: DesiredApp,
         now: Instant
     ) -> [Replica: ReschedulePlanner.ReplicaCondition] {

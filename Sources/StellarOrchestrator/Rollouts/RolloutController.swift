@@ -59,21 +59,19 @@ struct RolloutController: Sendable {
 
     /// Drives the rollouts that no user is waiting for, until cancelled.
     func run() async {
-        let changes = context.cache.changes()
-        await driveWhileAnyIsRunning()
-        for await _ in changes { await driveWhileAnyIsRunning() }
-    }
-
-    private func driveWhileAnyIsRunning() async {
-        while context.cache.current.apps.values.contains(where: { $0.rollout?.state == .running }) {
-            let (nodes, cache) = (await context.nodes(), context.cache.current)
-            for (name, desired) in cache.apps where desired.rollout?.state == .running {
-                guard let version = cache.versions[name], !locks.isHeld(name), !watched.contains(name),
+        let controller = Controller(failure: "cannot drive rollouts", clock: context.clock, logger: context.logger)
+        await controller.run(on: [context.cache.changes()]) {
+            let cache = context.cache.current
+            let running = cache.apps.filter { $0.value.rollout?.state == .running }.keys
+            guard !running.isEmpty else { return }
+            controller.wake(after: Self.period)
+            let nodes = await context.nodes()
+            for name in running where !locks.isHeld(name) && !watched.contains(name) {
+                guard let version = cache.versions[name], version == context.cache.current.versions[name],
                     AppLeaders.ranking(for: name, among: nodes, preferring: version.driver).first == context.node.id
                 else { continue }
                 context.jobs.submit { await drive(name, version.command) }
             }
-            guard (try? await context.clock.sleep(for: Self.period)) != nil else { return }
         }
     }
 

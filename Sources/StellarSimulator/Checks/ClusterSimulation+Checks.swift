@@ -66,8 +66,8 @@ extension ClusterSimulation {
 
     /// The rollout statuses and placement records in a store, each with its app.
     private func amendments(in store: ReplicatedStore) -> [(app: String, entry: StoreEntry)] {
-        (store.entries(StoreBucket.rollouts) + store.entries(StoreBucket.placements)).map { entry in
-            (RolloutStatusKey(entry.key)?.app ?? PlacementKey(entry.key)?.replica.app ?? "", entry)
+        (store.entries(in: Tables.rollouts) + store.entries(in: Tables.placements)).map { entry in
+            (Tables.rollouts.key(of: entry)?.app ?? Tables.placements.key(of: entry)?.replica.app ?? "", entry)
         }
     }
 
@@ -75,9 +75,9 @@ extension ClusterSimulation {
     private var hasRecordOfAHalfPurgedApp: Bool {
         let stores = up.compactMap { lives[$0]?.daemon?.store }
         return stores.flatMap(amendments).contains { name, entry in
-            let delete = stores.first { $0.node == entry.origin }?.entry(StoreBucket.apps, name)
+            let delete = stores.first { $0.node == entry.origin }?.entry(name, in: Tables.apps)
             guard let delete, delete.value == nil else { return false }
-            return stores.contains { $0.node == delete.origin && $0.entry(StoreBucket.apps, name) == nil }
+            return stores.contains { $0.node == delete.origin && $0.entry(name, in: Tables.apps) == nil }
         }
     }
 
@@ -127,7 +127,7 @@ extension ClusterSimulation {
     /// The app book has what the store has.
     func bookDifferences(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
         let book = daemon.reconciler.book.current
-        let stored = daemon.store.entries(StoreBucket.apps)
+        let stored = daemon.store.entries(in: Tables.apps)
         let names = Set(stored.map(\.key.key)).union(book.apps.keys)
         return names.sorted().compactMap { name in
             let record = daemon.store.records(of: name)
@@ -186,7 +186,7 @@ extension ClusterSimulation {
     private func quarantined(_ app: String) -> [AppVersion.Write] {
         guard wasSplitForMonths else { return [] }
         let entries = lives.flatMap { $0?.daemon?.store.snapshot().quarantined ?? [] }.map(\.entry)
-        return entries.filter { $0.key == StoreKey(StoreBucket.apps, app) }.map { AppVersion.Write($0) }
+        return entries.filter { $0.key == Tables.apps.storeKey(app) }.map { AppVersion.Write($0) }
     }
 
     private func hostDifferences(_ index: Int, _ apps: [DesiredApp]) -> [Violation] {
@@ -277,8 +277,8 @@ extension ClusterSimulation {
     /// The statuses of earlier commands, and all records of deleted apps, must have been collected.
     private func leakedRecords(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
         amendments(in: daemon.store).compactMap { app, entry in
-            if let revision = daemon.store.value(StoreBucket.apps, app),
-                RolloutStatusKey(entry.key).map({ $0.command == AppVersion.Write(revision) }) ?? true
+            if let revision = daemon.store.entry(app, in: Tables.apps), revision.value != nil,
+                Tables.rollouts.key(of: entry).map({ $0.command == AppVersion.Write(revision) }) ?? true
             {
                 return nil
             }

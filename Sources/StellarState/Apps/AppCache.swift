@@ -39,7 +39,7 @@ package struct AppCache: Sendable {
 package final class LiveAppCache: Sendable {
     package let store: any StorePort
     let cache = Mutex(AppCache())
-    private let feeds: [StoreFeed]
+    private let feeds: [TableFeed]
     private let readers = FeedReaders<AppFeed.Backlog>()
     private let clock: HostClock
     private let logger: Logger
@@ -48,7 +48,9 @@ package final class LiveAppCache: Sendable {
         self.store = store
         self.clock = clock
         self.logger = logger
-        feeds = [StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements].map(store.changes)
+        feeds = [
+            store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
+        ]
     }
 
     package var current: AppCache { cache.withLock { $0 } }
@@ -58,7 +60,7 @@ package final class LiveAppCache: Sendable {
 
     /// Reads all apps when the daemon starts.
     package func load() {
-        for entry in store.entries(StoreBucket.apps) { update(entry.key.key, arrival: nil) }
+        for name in store.keys(in: Tables.apps) { update(name, arrival: nil) }
     }
 
     /// Follows the store until cancelled.
@@ -77,12 +79,12 @@ package final class LiveAppCache: Sendable {
         if update(name, arrival: clock.unixSeconds) { readers.push(name) }
     }
 
-    private func apps(changedBy news: StoreFeed.Element) -> Set<String> {
+    private func apps(changedBy news: StoreNews) -> Set<String> {
         switch news {
         case .entries(let entries):
             // The keys of all three tables begin with the app's name.
             Set(entries.map { String($0.key.key.prefix { $0 != "/" && $0 != "." }) })
-        case .everything: Set(store.entries(StoreBucket.apps).map(\.key.key)).union(current.versions.keys)
+        case .everything: Set(store.keys(in: Tables.apps)).union(current.versions.keys)
         }
     }
 

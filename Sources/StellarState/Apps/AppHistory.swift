@@ -19,7 +19,7 @@ package struct Revision: StoredValue {
     }
 }
 
-/// The recent revisions of each app, stored under `APP/ID`. Deploying a revision again makes it the newest.
+/// The recent revisions of each app. Deploying a revision again makes it the newest.
 package enum AppHistory {
     /// The number of revisions kept for each app.
     package static let limit = 10
@@ -34,10 +34,8 @@ package enum AppHistory {
     /// The revisions of an app, newest first.
     package static func items(of name: String, in store: any StorePort) -> [Item] {
         let ids = RevisionIDs(store)
-        return entries(of: name, in: store).compactMap { entry in
-            guard let revision = entry.value.flatMap({ Revision($0) }) else { return nil }
-            let hash = String(entry.key.key.dropFirst(name.utf8.count + 1))
-            return Item(id: ids.id(for: hash), revision: revision, write: AppVersion.Write(entry))
+        return rows(of: name, in: store).map {
+            Item(id: ids.id(for: $0.key.child), revision: $0.value, write: AppVersion.Write($0.entry))
         }
     }
 
@@ -48,8 +46,8 @@ package enum AppHistory {
         to next: DesiredApp?,
         in store: any StorePort
     ) -> [StoreChange] {
-        let entries = entries(of: name, in: store)
-        guard let next else { return entries.map { StoreChange($0.key, nil) } }
+        let rows = rows(of: name, in: store)
+        guard let next else { return rows.map { Tables.history.delete($0.key) } }
         let key = key(of: next)
         var changes: [StoreChange] = []
         // Never roll back to a revision that was only partly deployed.
@@ -62,29 +60,28 @@ package enum AppHistory {
             )
         }
         // Scaling does not add a revision. Deploying a failed revision again clears its failure.
-        let newest = entries.first?.value.flatMap { Revision($0) }
-        guard entries.first?.key != key || newest?.failure.isEmpty == false else { return changes }
+        guard rows.first?.key != key || rows.first?.value.failure.isEmpty == false else { return changes }
         let revision = Revision(app: next.app, images: next.images, command: next.commandText)
-        let expired = entries.filter { $0.key != key }.dropFirst(limit - 1)
-        return changes + [StoreChange(key, revision.encoded)] + expired.map { StoreChange($0.key, nil) }
+        let expired = rows.filter { $0.key != key }.dropFirst(limit - 1)
+        return changes + [Tables.history.put(revision, at: key)] + expired.map { Tables.history.delete($0.key) }
     }
 
     /// The write that sets ``Revision/failure``, if it differs. `sctl apps rollback` skips failed revisions.
     package static func mark(_ desired: DesiredApp, failure: String, in store: any StorePort) -> [StoreChange] {
         let key = key(of: desired)
-        guard var revision = store.value(key.bucket, key.key)?.value.flatMap({ Revision($0) }),
+        guard var revision = store.get(key, from: Tables.history),
             revision.failure != failure
         else { return [] }
         revision.failure = failure
-        return [StoreChange(key, revision.encoded)]
+        return [Tables.history.put(revision, at: key)]
     }
 
-    private static func key(of desired: DesiredApp) -> StoreKey {
-        StoreKey(StoreBucket.history, "\(desired.app.name)/\(Revision.id(of: desired.app, desired.images))")
+    private static func key(of desired: DesiredApp) -> NestedKey<String> {
+        NestedKey(desired.app.name, Revision.id(of: desired.app, desired.images))
     }
 
-    private static func entries(of name: String, in store: any StorePort) -> [StoreEntry] {
-        store.entries(StoreBucket.history, prefix: name + "/").sorted { $0.stamp > $1.stamp }
+    private static func rows(of name: String, in store: any StorePort) -> [Table<NestedKey<String>, Revision>.Row] {
+        store.rows(in: Tables.history, under: name).sorted { $0.stamp > $1.stamp }
     }
 }
 

@@ -12,6 +12,9 @@ package import StellarStore
 /// Entries arrive one by one and in any order. So a revision and a rollout status each contain a complete, valid placement,
 /// and a placement record only amends it.
 package struct AppRecords: Sendable, Hashable {
+    /// Keeps a request within the limits of `RequestCheck`.
+    private static let maximumPlacementsPerCall = 1000
+
     /// A tombstone if the app was deleted.
     package private(set) var revision: StoreEntry
     /// The winning status of the revision's rollout.
@@ -28,17 +31,17 @@ package struct AppRecords: Sendable, Hashable {
     ///
     /// - Returns: nil if `revision` is not an entry of the revisions table.
     package init?(revision: StoreEntry, others: some Sequence<StoreEntry>) {
-        guard revision.key.bucket == StoreBucket.apps else { return nil }
+        guard Tables.apps.key(of: revision) != nil else { return nil }
         self.revision = revision
         guard revision.value != nil else { return }
         var best: (rank: RolloutStatusKey.Rank, write: AppVersion.Write)?
         for entry in others where entry.value != nil {
             let write = AppVersion.Write(entry)
-            if let key = RolloutStatusKey(entry.key), key.app == app, key.command == AppVersion.Write(revision) {
+            if let key = Tables.rollouts.key(of: entry), key.app == app, key.command == AppVersion.Write(revision) {
                 guard best.map({ $0 < (key.rank, write) }) ?? true else { continue }
                 best = (key.rank, write)
                 status = entry
-            } else if let key = PlacementKey(entry.key), key.replica.app == app {
+            } else if let key = Tables.placements.key(of: entry), key.replica.app == app {
                 let version = PlacementVersion(generation: key.generation, write: write)
                 guard placements[key.replica].map({ $0.version < version }) ?? true else { continue }
                 placements[key.replica] = PlacementRecord(entry: entry, version: version)
@@ -48,9 +51,12 @@ package struct AppRecords: Sendable, Hashable {
 
     package var app: String { revision.key.key }
 
-    /// The winning entries, with the revision first.
+    /// The entries to send with a call, with the revision first. Older placement records are left to the store's own replication.
     package var entries: [StoreEntry] {
-        [revision] + [status].compactMap { $0 } + placements.sorted { $0.key < $1.key }.map(\.value.entry)
+        let newest = placements.values.sorted { $0.version.write > $1.version.write }.prefix(
+            Self.maximumPlacementsPerCall
+        )
+        return [revision] + [status].compactMap { $0 } + newest.map(\.entry)
     }
 
     package var version: AppVersion {
@@ -62,7 +68,7 @@ package struct AppRecords: Sendable, Hashable {
     }
 
     /// Whether the rollout's outcome was reported to a user, which makes it final.
-    package var isReported: Bool { status.flatMap { RolloutStatusKey($0.key) }?.rank == .reported }
+    package var isReported: Bool { status.flatMap(Tables.rollouts.key)?.rank == .reported }
 
     /// Merges the records.
     ///
@@ -94,8 +100,8 @@ package struct AppRecords: Sendable, Hashable {
     }
 }
 
-/// The key of a rollout status: `APP/STAMP/ORIGIN/RANK`. It names the command, so a later command makes the status obsolete.
-package struct RolloutStatusKey: Sendable, Hashable {
+/// The key of a rollout status: `APP/RANK/STAMP/ORIGIN`. It names the command, so a later command makes the status obsolete.
+package struct RolloutStatusKey: TableKey {
     /// Each rank has its own key, so that the store's last-writer-wins rule applies only within a rank.
     package enum Rank: Int, Sendable, Comparable {
         /// Running, paused or rolled back.
@@ -117,22 +123,25 @@ package struct RolloutStatusKey: Sendable, Hashable {
         self.rank = rank
     }
 
-    package init?(_ key: StoreKey) {
-        let parts = key.key.split(separator: "/", omittingEmptySubsequences: false)
-        guard key.bucket == StoreBucket.rollouts, parts.count == 4, let stamp = UInt64(parts[1]),
-            let rank = Int(parts[3]).flatMap(Rank.init)
-        else { return nil }
-        let command = AppVersion.Write(stamp: StoreStamp(rawValue: stamp), origin: String(parts[2]))
-        self.init(app: String(parts[0]), command: command, rank: rank)
+    package init?(keyText: String) {
+        // The origin comes last because a node's name may contain a slash.
+        let parts = keyText.utf8.split(separator: UInt8(ascii: "/"), maxSplits: 3, omittingEmptySubsequences: false)
+            .map { String(decoding: $0, as: UTF8.self) }
+        guard parts.count == 4, let rank = Int(parts[1]).flatMap(Rank.init), let stamp = UInt64(parts[2]) else {
+            return nil
+        }
+        self.init(
+            app: parts[0],
+            command: AppVersion.Write(stamp: StoreStamp(rawValue: stamp), origin: parts[3]),
+            rank: rank
+        )
     }
 
-    package var storeKey: StoreKey {
-        StoreKey(StoreBucket.rollouts, "\(app)/\(command.stamp.rawValue)/\(command.origin)/\(rank.rawValue)")
-    }
+    package var keyText: String { "\(app)/\(rank.rawValue)/\(command.stamp.rawValue)/\(command.origin)" }
 }
 
 /// The key of a placement record: `APP.SERVICE.REPLICA/GENERATION`.
-package struct PlacementKey: Sendable, Hashable {
+package struct PlacementKey: TableKey {
     package var replica: ContainerID
     /// See ``PlacementVersion/generation``.
     package var generation: UInt32
@@ -142,15 +151,15 @@ package struct PlacementKey: Sendable, Hashable {
         self.generation = generation
     }
 
-    package init?(_ key: StoreKey) {
-        let parts = key.key.split(separator: "/", omittingEmptySubsequences: false)
-        guard key.bucket == StoreBucket.placements, parts.count == 2, let replica = ContainerID(String(parts[0])),
+    package init?(keyText: String) {
+        let parts = keyText.split(separator: "/", omittingEmptySubsequences: false)
+        guard parts.count == 2, let replica = ContainerID(String(parts[0])),
             let generation = UInt32(parts[1])
         else { return nil }
         self.init(replica: replica, generation: generation)
     }
 
-    package var storeKey: StoreKey { StoreKey(StoreBucket.placements, "\(replica)/\(generation)") }
+    package var keyText: String { "\(replica)/\(generation)" }
 }
 
 /// Orders the placement records of one replica.
@@ -204,9 +213,9 @@ package struct ReplicaPlacement: StoredValue {
 extension StorePort {
     /// The records of an app; nil if the store has neither a revision nor a tombstone for it.
     package func records(of app: String) -> AppRecords? {
-        guard let revision = entry(StoreBucket.apps, app) else { return nil }
+        guard let revision = entry(app, in: Tables.apps) else { return nil }
         let others =
-            entries(StoreBucket.rollouts, prefix: app + "/") + entries(StoreBucket.placements, prefix: app + ".")
+            entries(in: Tables.rollouts, prefix: app + "/") + entries(in: Tables.placements, prefix: app + ".")
         return AppRecords(revision: revision, others: others)
     }
 }

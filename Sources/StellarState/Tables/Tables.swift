@@ -9,7 +9,7 @@ import StellarStore
 package enum Tables {
     /// Datastore writes, restores and `sctl cluster forget` take their rules from this list.
     package static let all: [TableLayout] = [
-        apps.layout, rollouts.layout, placements.layout, history.layout, pendingCommands.layout,
+        apps.layout, rollouts.layout, placements.layout, history.layout, pendingCommands(of: Never.self).layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         replicas.layout, volumes.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
@@ -19,34 +19,40 @@ package enum Tables {
     ]
 
     // MARK: Apps
+    // `AppRecords` explains how the first three are merged.
 
-    package static let apps = Table<String, [UInt8]>("apps", bucket: StoreBucket.apps, codec: .bytes, restore: .replace)
-    package static let rollouts = Table<String, [UInt8]>(
+    /// The result of each app's latest command, by app.
+    package static let apps = Table<String, DesiredApp>(
+        "apps",
+        bucket: StoreBucket.apps,
+        codec: .json,
+        restore: .replace
+    )
+    package static let rollouts = Table<RolloutStatusKey, DesiredApp>(
         "rollouts",
         bucket: StoreBucket.rollouts,
-        codec: .bytes,
+        codec: .json,
         restore: .replace
     )
-    package static let placements = Table<String, [UInt8]>(
+    /// A restore keeps the existing records, so that a replica stays with its volumes if they have moved since the backup.
+    package static let placements = Table<PlacementKey, ReplicaPlacement>(
         "replica placements",
         bucket: StoreBucket.placements,
-        codec: .bytes,
-        restore: .replace
+        codec: .json,
+        restore: .addMissing
     )
-    package static let history = Table<String, [UInt8]>(
+    /// Recent revisions, by app and ``Revision/id(of:_:)``.
+    package static let history = Table<NestedKey<String>, Revision>(
         "app history",
         bucket: StoreBucket.history,
-        codec: .bytes,
+        codec: .json,
         restore: .replace
     )
-    /// The commands that a node is still preparing, by node and app.
-    package static let pendingCommands = Table<NestedKey<String>, [UInt8]>(
-        "node status",
-        bucket: StoreBucket.nodes,
-        prefix: "commands/",
-        codec: .bytes,
-        owner: .node
-    )
+
+    /// The commands that a node is still preparing, by node and app. The orchestrator defines the value.
+    package static func pendingCommands<Value: Codable>(of _: Value.Type) -> Table<NestedKey<String>, Value> {
+        nodeTable("commands/")
+    }
 
     // MARK: Nodes
 

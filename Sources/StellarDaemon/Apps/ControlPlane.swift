@@ -1,0 +1,71 @@
+package import Logging
+package import StellarAgent
+package import StellarCore
+package import StellarOrchestrator
+package import StellarState
+package import StellarStorage
+package import StellarSystem
+
+/// The agent and the orchestrator of one node. The daemon and the simulator both assemble them here, with different adapters.
+package struct ControlPlane: Sendable {
+    package let agent: Reconciler
+    package let orchestrator: Orchestrator
+    package let view: AppsView
+
+    /// Connects the parts. Nothing is read or started yet.
+    ///
+    /// - Parameters:
+    ///   - runner: has the adapters for containerd and the host.
+    ///   - logger: returns the logger of a subsystem.
+    package init(
+        node: Node,
+        database: Database,
+        cache: LiveAppCache,
+        addresses: IPAllocator,
+        directory: ServiceDirectory,
+        runner: SlotRunner,
+        leases: Leases,
+        cluster: any ClusterPort,
+        environment: any OrchestratorEnvironment,
+        events: EventLog,
+        recordsWait: Duration = Reconciler.recordsLimit,
+        clock: HostClock,
+        logger: (String) -> Logger
+    ) {
+        agent = Reconciler(
+            node: node,
+            runner: runner,
+            book: cache,
+            journal: SlotJournal(database: database),
+            addresses: addresses,
+            directory: directory,
+            cluster: cluster,
+            recordsWait: recordsWait,
+            leases: leases,
+            events: events,
+            clock: clock,
+            logger: logger("reconcile")
+        )
+        let context = OrchestratorContext(
+            node: node,
+            cache: cache,
+            agent: LocalNode(reconciler: agent),
+            environment: environment,
+            jobs: agent.queue,
+            events: events,
+            clock: clock,
+            logger: logger("apps")
+        )
+        orchestrator = Orchestrator(context)
+        view = AppsView(reconciler: agent, nodes: context.nodes)
+    }
+
+    /// Runs the agent and the orchestrator until cancelled.
+    ///
+    /// - Parameter events: the container runtime's events.
+    package func run(events: AsyncStream<RuntimeSignal>) async {
+        async let orchestrated: Void = orchestrator.run()
+        await agent.run(events: events)
+        await orchestrated
+    }
+}
