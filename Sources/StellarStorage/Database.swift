@@ -30,8 +30,8 @@ package actor Database {
     ///   - path: The file; its directory must exist. Beside it SQLite keeps `<path>-wal` and `<path>-shm`.
     ///   - schema: The tables that it has.
     ///   - executor: Runs the statements, one at a time; nil is a thread of the file's own.
-    /// - Throws: ``StorageError`` with `cannotOpen`, `corrupt` (the file fails `PRAGMA quick_check`), or `newerSchema`
-    ///   (written by a later version). The file is never altered in these cases.
+    /// - Throws: ``StorageError`` with `cannotOpen`, `corrupt` (the file fails `PRAGMA quick_check`), `olderSchema`
+    ///   or `newerSchema`. The file is never altered in these cases.
     package static func open(
         path: String,
         schema: Schema,
@@ -43,6 +43,7 @@ package actor Database {
     }
 
     private func connect(_ path: String, _ schema: Schema) throws {
+        try Schema.checkFormat(ofFile: path)
         let connection = try Connection(path: path)
         try schema.prepare(connection, path: path)
         self.connection = connection

@@ -1,27 +1,66 @@
-/// The tables of a file, as the steps that lead from one format to the next.
+import Glibc
+
+/// The tables of a database file.
 package struct Schema: Sendable {
-    /// Step `n` has the statements that make format `n` of format `n - 1`; the first makes a new file's tables.
-    private let steps: [[String]]
+    /// The only file format that this version reads and writes, stored as `PRAGMA user_version`.
+    ///
+    /// Formats 1 to 3 belong to development versions and are not converted.
+    package static let format: Int64 = 4
+
+    /// The statements that create the tables.
+    private let tables: [String]
 
     /// This node's own tables: buckets and journal.
-    package static let local = Schema(steps: [localTables])
+    package static let local = Schema(tables: localTables)
 
-    /// `PRAGMA user_version` of the files that have this schema.
-    package var version: Int64 { Int64(steps.count) }
+    /// Returns this schema with more tables.
+    package func adding(_ more: [String]) -> Schema { Schema(tables: tables + more) }
 
-    /// The schema with one format more.
-    package func adding(_ tables: [String]) -> Schema { Schema(steps: steps + [tables]) }
+    /// Refuses a database of another format, without changing any of its files.
+    ///
+    /// This reads the file's header instead of asking SQLite, because even a read-only connection rewrites the `-shm` file
+    /// and a normal one checkpoints the write-ahead log (WAL). A missing or damaged file passes: opening it reports that.
+    ///
+    /// - Throws: ``StorageError`` with `olderSchema` or `newerSchema`.
+    package static func checkFormat(ofFile path: String) throws(StorageError) {
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { return }
+        defer { close(descriptor) }
+        // The header starts with a magic string and has `user_version` at offset 60 (sqlite.org/fileformat2.html, 1.3).
+        var header = [UInt8](repeating: 0, count: 64)
+        guard read(descriptor, &header, header.count) == header.count, header.starts(with: "SQLite format 3\0".utf8)
+        else { return }
+        // A header with format 0 is old too: those versions wrote their format to the WAL, where it stays after a crash.
+        try check(format: header[60...].reduce(0) { $0 << 8 | Int64($1) }, path: path)
+    }
 
-    /// Applies the settings that every connection needs, checks the file, and brings it to this schema.
+    private static func check(format found: Int64, path: String) throws(StorageError) {
+        guard found >= format else {
+            throw StorageError(.olderSchema, "\(path) was written by an earlier version, and this version cannot read it")
+        }
+        guard found == format else {
+            throw StorageError(
+                .newerSchema,
+                "\(path) has format \(found), this version reads up to \(format); install the newer version again"
+            )
+        }
+    }
+
+    /// Checks the file, creates the tables if it is new, and applies the settings that every connection needs.
     func prepare(_ connection: Connection, path: String) throws {
         do {
             try connection.execute("PRAGMA busy_timeout=5000")
-            try connection.execute("PRAGMA journal_mode=WAL")
             try connection.execute("PRAGMA synchronous=FULL")
             try connection.execute("PRAGMA foreign_keys=ON")
             let problems = try connection.integrityProblems(thorough: false)
             if let first = problems.first { throw StorageError(.corrupt, first) }
-            try migrate(connection, path: path)
+            if case .integer(let found)? = try connection.rows("PRAGMA user_version").first?.first, found != 0 {
+                try Self.check(format: found, path: path)
+            } else {
+                try create(connection)
+            }
+            // Switch to WAL last, so that the format of a new database is in the header for `checkFormat(ofFile:)`.
+            try connection.execute("PRAGMA journal_mode=WAL")
         } catch let error as StorageError where error.code == .corrupt {
             throw StorageError(
                 .corrupt,
@@ -30,18 +69,10 @@ package struct Schema: Sendable {
         }
     }
 
-    private func migrate(_ connection: Connection, path: String) throws {
-        guard case .integer(let found)? = try connection.rows("PRAGMA user_version").first?.first else { return }
-        guard found <= version else {
-            throw StorageError(
-                .newerSchema,
-                "\(path) has format \(found), this version reads up to \(version); install the newer version again"
-            )
-        }
-        guard found < version else { return }
+    private func create(_ connection: Connection) throws {
         try connection.transaction("BEGIN IMMEDIATE") { connection in
-            for table in steps.dropFirst(Int(max(found, 0))).joined() { try connection.execute(table) }
-            try connection.execute("PRAGMA user_version=\(version)")
+            for table in tables { try connection.execute(table) }
+            try connection.execute("PRAGMA user_version=\(Self.format)")
         }
     }
 

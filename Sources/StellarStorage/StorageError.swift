@@ -8,6 +8,8 @@ package struct StorageError: Error, Sendable, CustomStringConvertible {
         package static let cannotOpen = Code(name: "cannotOpen")
         /// The file is not a database, or a damaged one.
         package static let corrupt = Code(name: "corrupt")
+        /// The file was written by an earlier version.
+        package static let olderSchema = Code(name: "olderSchema")
         /// The file was written by a later version.
         package static let newerSchema = Code(name: "newerSchema")
         /// No space left on the device.

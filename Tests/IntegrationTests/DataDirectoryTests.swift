@@ -2,7 +2,7 @@ import Glibc
 import StellarTestKit
 import Testing
 
-/// The daemon's database: on a full disk, damaged, or of a later version.
+/// The daemon's database: on a full disk, damaged, or of another version.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(30)))
 struct DataDirectoryTests {
     @Test func aFullDiskIsReportedAndNothingIsLost() async throws {
@@ -92,6 +92,52 @@ struct DataDirectoryTests {
             }
             #expect(try await host.pid("back.main.0") == pid && !pid.isEmpty)
             try await host.sctl("apps", "delete", "back")
+        }
+    }
+
+    @Test func aDatabaseOfAnEarlierVersionIsRefusedAndNothingChanges() async throws {
+        try await StellarHost.with { host in
+            let image = try await host.push("busybox", .busybox())
+            let app = """
+                {"name": "old", "services": [{"name": "main", "image": "\(image)", "volumes": ["data:/data"],
+                 "stop_grace_period": "1ms", "process": {"args": ["sleep", "1000"]}}]}
+                """
+            try await host.sctl("apps", "create", "-f", host.file("old.json", app))
+            try await host.sctl("exec", "old.main", "--", "sh", "-c", "echo kept > /data/file")
+            let pid = try await host.pid("old.main.0")
+            try #require(await host.stop() == 0)
+            let path = "\(host.dataDirectory)/stellar.db"
+            let current = try StellarHost.bytes(of: path)
+
+            // Format 3, with a write that is only in the write-ahead log, as after a crash.
+            unlink(path)
+            let statements = [
+                ".dbconfig no_ckpt_on_close on", "PRAGMA journal_mode=WAL",
+                "CREATE TABLE buckets (bucket TEXT, key TEXT, value BLOB, PRIMARY KEY (bucket, key)) WITHOUT ROWID",
+                "PRAGMA user_version=3", "PRAGMA wal_checkpoint", "INSERT INTO buckets VALUES ('b', 'k', x'01')",
+            ]
+            try await ChildProcess.check("sqlite3", [path] + statements)
+            // The daemon creates this file before its first change to the host.
+            unlink("\(host.dataDirectory)/lock")
+            func files() async throws -> String {
+                let describe = ["-printf", "%p %m %T@\\n", "-type", "f", "-exec", "sha256sum", "{}", "+"]
+                return try await ChildProcess.check("find", [host.dataDirectory] + describe)
+            }
+            let before = try await files()
+            #expect(before.contains("stellar.db-wal") && before.contains("/file "), "\(before)")
+
+            let refusal = try await host.refusal([])
+            #expect(refusal.status == 78)
+            for part in [path, "earlier version", "Docs/Operations.md"] {
+                #expect(refusal.message.contains(part), "\(refusal.message)")
+            }
+            #expect(try await files() == before)
+            #expect(try await host.pid("old.main.0") == pid && !pid.isEmpty)
+
+            for suffix in ["-wal", "-shm"] { unlink(path + suffix) }
+            try TemporaryDirectory.write(current, to: path)
+            try await host.start()
+            try await host.sctl("apps", "delete", "old")
         }
     }
 

@@ -148,6 +148,32 @@ struct DatabaseTests {
         #expect(error?.message.contains("/nonexistent/x.db") == true)
     }
 
+    /// - Parameter headerFormat: 0 if the earlier version crashed before its first checkpoint.
+    @Test(arguments: [0, 1, 3] as [UInt8]) func fileOfAnEarlierVersionIsRefusedAndLeftAlone(headerFormat: UInt8) async throws {
+        let directory = try TemporaryDirectory()
+        let source = directory.path + "/test.db"
+        let database = try await Database.open(path: source, schema: .local)
+        try await database.write { connection in
+            try Buckets(connection).set("key", in: "bucket", to: [1])
+            try connection.execute("PRAGMA user_version=3")
+        }
+        // The files as a crash leaves them: the last write is only in the write-ahead log.
+        var main = try read(source)
+        main[63] = headerFormat
+        let log = try read(source + "-wal")
+        await database.close()
+        let path = directory.path + "/copy.db"
+        try write(main, to: path)
+        try write(log, to: path + "-wal")
+
+        let error = await #expect(throws: StorageError.self) { try await Database.open(path: path, schema: .local) }
+        #expect(error?.code == .olderSchema)
+        #expect(error?.message.contains(path) == true)
+        #expect(try read(path) == main)
+        #expect(try read(path + "-wal") == log)
+        #expect(access(path + "-shm", F_OK) != 0)
+    }
+
     @Test func fileOfALaterVersionIsRefused() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/test.db"

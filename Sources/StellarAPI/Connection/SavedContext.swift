@@ -49,7 +49,7 @@ package struct SavedContext: Sendable {
 
     /// The one in use; nil without any.
     package static func current() -> SavedContext? {
-        folder.flatMap { read("\($0)/login", name: currentName ?? defaultName) }
+        currentName.flatMap { try? named($0) }
     }
 
     package static var currentName: String? {
@@ -64,8 +64,6 @@ package struct SavedContext: Sendable {
     /// - Throws: ``StellarEndpointError`` if there is no context with this name.
     package static func named(_ name: String) throws(StellarEndpointError) -> SavedContext {
         try check(name)
-        // The one login of an earlier version.
-        if name == defaultName, currentName == nil, let context = current() { return context }
         guard let folder, let context = read("\(folder)/contexts/\(name)", name: name) else {
             throw StellarEndpointError(.notFound, "there is no context \(name) (see: sctl context list)")
         }
@@ -74,7 +72,7 @@ package struct SavedContext: Sendable {
 
     package static func all() -> [SavedContext] {
         guard let folder, let names = try? FileManager.default.contentsOfDirectory(atPath: "\(folder)/contexts") else {
-            return current().map { [$0] } ?? []
+            return []
         }
         return names.filter { !$0.hasPrefix(".") }.sorted().compactMap { read("\(folder)/contexts/\($0)", name: $0) }
     }
@@ -106,11 +104,6 @@ package struct SavedContext: Sendable {
     private static func prepare(_ folder: String) {
         let parts = "\(folder)/contexts".split(separator: "/")
         for count in 1...parts.count { mkdir("/" + parts.prefix(count).joined(separator: "/"), 0o700) }
-        // Earlier versions of sctl had one login, in the place of the link.
-        var status = stat()
-        if lstat("\(folder)/login", &status) == 0, status.st_mode & S_IFMT == S_IFREG {
-            rename("\(folder)/login", "\(folder)/contexts/\(defaultName)")
-        }
     }
 
     package static func save(_ name: String, address: String) throws(StellarEndpointError) {

@@ -16,11 +16,7 @@ struct ClusterSecure: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        do {
-            try await withClient(limit: .seconds(120)) { try await $0.access.secureCluster() }
-        } catch let error as RPCError where error.code == .unimplemented {
-            throw Failure("this daemon's version does not support secured clusters; upgrade all nodes first")
-        }
+        try await withClient(limit: .seconds(120)) { try await $0.access.secureCluster() }
         report("", "secured", "all nodes start again, secured")
     }
 }

@@ -41,6 +41,8 @@ package struct Daemon: Sendable {
                 status: .notPermitted
             )
         }
+        // First, because every later step changes the host or the data directory.
+        try StoreArea.checkFormat(configuration)
         await Confinement.begin(logger)
         let claims = try HostClaims(configuration)
         defer { claims.release() }

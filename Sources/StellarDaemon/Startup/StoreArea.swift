@@ -13,6 +13,21 @@ struct StoreArea: Sendable {
     var directory: ServiceDirectory
     var leases: LeaseTable
 
+    /// Refuses a database that this version cannot read. Changes nothing.
+    static func checkFormat(_ configuration: DaemonConfiguration) throws {
+        do {
+            try Schema.checkFormat(ofFile: "\(configuration.dataDirectory)/stellar.db")
+        } catch {
+            guard error.code == .olderSchema else { throw error }
+            throw StartError(
+                "\(error.message). Nothing was changed. Use the earlier version to save your apps and volumes, "
+                    + "then start this version with an empty data directory, which removes the old containers. "
+                    + "See \"Move from a development version\" in Docs/Operations.md",
+                status: .badConfiguration
+            )
+        }
+    }
+
     static func open(_ context: DaemonContext) async throws -> StoreArea {
         let configuration = context.configuration
         let database = try await Database.open(path: "\(configuration.dataDirectory)/stellar.db")

@@ -97,7 +97,6 @@ struct NodeFirewall: Sendable, Hashable {
         let leaving = FirewallChain.Jump(builtin: "POSTROUTING", condition: "-s \(subnet)", position: 1)
         var nat = FirewallChain(name: chain, rules: masquerade, jumps: [leaving]).steps(from: saved.nat)
         nat += forwards.map { portChains($0).flatMap { $0.steps(from: saved.nat) } } ?? []
-        nat += EarlierMasquerade.removal(from: saved.nat, in: network)
         if !nat.isEmpty { sections.append(Self.section("nat", nat)) }
         if saved.filter.forwardsOnlyWhatIsAllowed {
             let last = saved.filter.catchAll(of: "FORWARD")

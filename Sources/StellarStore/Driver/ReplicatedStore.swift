@@ -85,7 +85,7 @@ package final class ReplicatedStore: Sendable {
         (exchanges, exchange) = AsyncStream.makeStream()
     }
 
-    /// Opens the store on a database, and migrates what a file of the first format has to writes of this node.
+    /// Opens the store on a database.
     package static func open(
         _ database: Database,
         node: String,
@@ -106,7 +106,7 @@ package final class ReplicatedStore: Sendable {
             now: StoreTime(clock),
             using: &random
         )
-        let store = ReplicatedStore(
+        return ReplicatedStore(
             node: node,
             database: database,
             machine: machine,
@@ -114,8 +114,6 @@ package final class ReplicatedStore: Sendable {
             random: random,
             logger: logger
         )
-        try await store.migrate()
-        return store
     }
 
     // MARK: Reads

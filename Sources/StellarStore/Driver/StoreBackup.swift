@@ -3,7 +3,7 @@
 /// A line with the format; then for each entry bucket, key and value, each behind its length (32 bits, the highest first);
 /// at the end a sum of it all, which shows a copy that was cut off or changed.
 package enum StoreBackup {
-    private static let header = Array("stellar store 1\n".utf8)
+    private static let header = Array("stellar store 2\n".utf8)
     /// An entry can have as few as 14 bytes here, and takes about a kilobyte on its way into the store.
     package static let maximumEntries = 100_000
 
@@ -75,7 +75,7 @@ package enum StoreBackupError: Error, Sendable, Hashable, CustomStringConvertibl
 
     package var description: String {
         switch self {
-        case .unknownFormat: "not a backup of this store"
+        case .unknownFormat: "not a backup, or a backup from a version with another format"
         case .incomplete: "the backup is damaged or cut off"
         case .damaged: "the backup is damaged"
         case .tooManyEntries:

@@ -122,7 +122,7 @@ package struct StoreMachine: Sendable {
         clock.observe(image.latest)
         // A member that was alive when this node ended counts as lost from now on, until it joins.
         for member in image.members where member.name != name {
-            // An earlier release stored dates, which are later than any run time.
+            // The run time restarts from zero if its record was damaged.
             let lost = min(member.lostSince ?? ages.ran, ages.ran)
             members[member.name] = StoreMember(name: member.name, lostSince: lost)
         }

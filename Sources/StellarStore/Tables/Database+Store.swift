@@ -2,7 +2,7 @@ package import StellarStorage
 
 extension Schema {
     /// This node's own tables, and those of the replicated store.
-    package static let store = Schema.local.adding(Entries.tables).adding(Entries.sums)
+    package static let store = Schema.local.adding(Entries.tables)
 }
 
 extension Database {

@@ -48,8 +48,7 @@ package struct Entries {
     package struct Member: Sendable, Hashable {
         /// The node's name.
         package var name: String
-        /// Milliseconds of the time that the store has run; nil: it was alive when this was written. The column is
-        /// `absent_since`.
+        /// Milliseconds of the time that the store has run; nil: it was alive when this was written.
         package var lostSince: UInt64?
 
         /// A member.
@@ -75,11 +74,11 @@ package struct Entries {
         """
         CREATE TABLE entries (
             bucket TEXT NOT NULL, key TEXT NOT NULL, value BLOB, stamp INTEGER NOT NULL, origin TEXT NOT NULL,
-            PRIMARY KEY (bucket, key)
+            sum INTEGER NOT NULL, PRIMARY KEY (bucket, key)
         ) WITHOUT ROWID
         """,
         "CREATE TABLE origins (name TEXT NOT NULL PRIMARY KEY, seen INTEGER, purged INTEGER) WITHOUT ROWID",
-        "CREATE TABLE members (name TEXT NOT NULL PRIMARY KEY, absent_since INTEGER) WITHOUT ROWID",
+        "CREATE TABLE members (name TEXT NOT NULL PRIMARY KEY, lost_since INTEGER) WITHOUT ROWID",
         """
         CREATE TABLE quarantine (
             bucket TEXT NOT NULL, key TEXT NOT NULL, value BLOB, stamp INTEGER NOT NULL, origin TEXT NOT NULL,
@@ -87,9 +86,6 @@ package struct Entries {
         ) WITHOUT ROWID
         """,
     ]
-
-    /// Format 3: a sum of each entry, so that damage of the disk is found. Entries of before have none.
-    static let sums = ["ALTER TABLE entries ADD COLUMN sum INTEGER"]
 
     private let connection: Connection
 
@@ -125,9 +121,7 @@ package struct Entries {
     func each(_ body: (Row, _ isDamaged: Bool) throws -> Void) throws {
         try connection.each("SELECT bucket, key, value, stamp, origin, sum FROM entries", []) { columns in
             guard let row = Self.row(columns) else { return true }
-            var isDamaged = false
-            if case .integer(let sum)? = columns.last { isDamaged = sum != row.sum }
-            try body(row, isDamaged)
+            try body(row, columns.last != .integer(row.sum))
             return true
         }
     }
@@ -156,7 +150,7 @@ package struct Entries {
     /// Notes a member of the cluster.
     package func set(_ member: Member) throws {
         try connection.execute(
-            "INSERT INTO members VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET absent_since = excluded.absent_since",
+            "INSERT INTO members VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET lost_since = excluded.lost_since",
             .text(member.name),
             .stamp(member.lostSince)
         )
@@ -169,7 +163,7 @@ package struct Entries {
 
     /// The members of the cluster.
     package func members() throws -> [Member] {
-        try connection.rows("SELECT name, absent_since FROM members").compactMap { row in
+        try connection.rows("SELECT name, lost_since FROM members").compactMap { row in
             guard row.count == 2, case .text(let name) = row[0] else { return nil }
             return Member(name: name, lostSince: row[1].stamp)
         }

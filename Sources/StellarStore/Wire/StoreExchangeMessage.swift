@@ -2,10 +2,12 @@
 ///
 /// | byte | message | contents |
 /// |---|---|---|
-/// | `01` | hello | node, 1 for everything, vector, purged, its members |
+/// | `05` | hello | node, 1 for everything, vector, purged, its members |
 /// | `02` | entries | entries |
 /// | `03` | end | digest of both together from the caller; 0 from the other |
 /// | `04` | done | digest of both together |
+///
+/// Development versions used `01` for hello and stored other records, so an exchange with them fails at its first message.
 enum StoreExchangeMessage: Sendable, Hashable {
     case hello(Hello)
     case entries([StoreEntry])
@@ -27,17 +29,13 @@ enum StoreExchangeMessage: Sendable, Hashable {
         var writer = StoreWriter()
         switch self {
         case .hello(let hello):
-            writer.byte(1)
+            writer.byte(5)
             writer.text(hello.node)
             writer.byte(hello.isFull ? 1 : 0)
             writer.vector(hello.vector)
             writer.vector(hello.purged)
             writer.number(hello.members.count)
-            for member in hello.members {
-                writer.text(member)
-                // Reserved: once the time at which it was lost.
-                writer.number(0)
-            }
+            for member in hello.members { writer.text(member) }
         case .entries(let entries):
             writer.byte(2)
             writer.entries(entries)
@@ -56,18 +54,15 @@ enum StoreExchangeMessage: Sendable, Hashable {
         var reader = StoreReader(ArraySlice(bytes))
         let type = try reader.byte()
         switch type {
-        case 1:
+        case 5:
             let node = try reader.nodeName()
             let isFull = try reader.byte()
             guard isFull < 2 else { throw .outOfRange }
             let (vector, purged) = (try reader.vector(), try reader.vector())
-            let count = try reader.count(each: 3)
+            let count = try reader.count(each: 2)
             guard count <= StoreLimits.origins else { throw .tooLarge }
             var members: [String] = []
-            for _ in 0..<count {
-                members.append(try reader.nodeName())
-                _ = try reader.number()
-            }
+            for _ in 0..<count { members.append(try reader.nodeName()) }
             self = .hello(Hello(node: node, isFull: isFull == 1, vector: vector, purged: purged, members: members))
         case 2: self = .entries(try reader.entries())
         case 3: self = .end(try reader.fixed())

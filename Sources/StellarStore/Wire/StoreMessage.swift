@@ -2,11 +2,13 @@
 ///
 /// | byte | message | contents |
 /// |---|---|---|
-/// | `a1` | fresh | origin, previous, upTo, entries |
-/// | `a2` | learnt | entries |
-/// | `a3` | notice | holder, a vector |
-/// | `a4` | probe | node, digests of its vector, of what is alive and of its tombstones, after which stamp these count, clock |
-/// | `a5` | seen | node, life, number, up to which stamp of the receiver, its own last stamp, clock |
+/// | `b1` | fresh | origin, previous, upTo, entries |
+/// | `b2` | learnt | entries |
+/// | `b3` | notice | holder, a vector |
+/// | `b4` | probe | node, digests of its vector, of what is alive and of its tombstones, after which stamp these count, clock |
+/// | `b5` | seen | node, life, number, up to which stamp of the receiver, its own last stamp, clock |
+///
+/// Development versions used `a1` to `a5` and stored other records, so each side ignores the other's messages.
 package enum StoreMessage: Sendable, Hashable {
     /// Passed on: all that an origin wrote since `previous`.
     case fresh(StoreRun)
@@ -66,11 +68,11 @@ package struct StoreSeen: Sendable, Hashable {
 
 extension StoreMessage {
     private enum Kind: UInt8 {
-        case fresh = 0xA1
-        case learnt = 0xA2
-        case notice = 0xA3
-        case probe = 0xA4
-        case seen = 0xA5
+        case fresh = 0xB1
+        case learnt = 0xB2
+        case notice = 0xB3
+        case probe = 0xB4
+        case seen = 0xB5
     }
 
     package func encoded() -> [UInt8] {

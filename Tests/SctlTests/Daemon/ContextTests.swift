@@ -56,11 +56,10 @@ struct ContextTests {
         #expect(result.output.hasSuffix("far              far.invalid:9000\n"), "\(result)")
     }
 
-    /// Earlier versions had a file in the place of the link.
-    @Test func theLoginOfAnEarlierVersionStays() async throws {
+    @Test func eachContextKeepsItsAddress() async throws {
         let result = try await shell(
             #"""
-            mkdir $HOME/stellar; printf 'stellar context\naddress: old.invalid:1\n' > $HOME/stellar/login
+            $0 context add default old.invalid:1
             $0 --context default apps list; $0 context use default
             $0 context add a.new new.invalid:1; $0 context add a other.invalid:1; $0 context list
             """#

@@ -328,34 +328,4 @@ struct NodeFirewallTests {
         )
         #expect(try firewall().removal(from: FirewallTables("")) == nil)
     }
-
-    /// Chains of earlier versions, and others that only look like them.
-    @Test func earlierRulesOfContainersAreRemoved() throws {
-        let saved = #"""
-            *nat
-            :POSTROUTING ACCEPT [0:0]
-            :CNI-0123456789abcdef01234567 - [0:0]
-            :CNI-bbbbbbbbbbbbbbbbbbbbbbbb - [0:0]
-            :CNI-cccccccccccccccccccccccc - [0:0]
-            :CNI-dddddddddddddddddddddddd - [0:0]
-            -A POSTROUTING -s 172.16.0.2/32 -m comment --comment "name: \"stellar\" id: \"demo.web.0\"" -j CNI-0123456789abcdef01234567
-            -A POSTROUTING -s 10.88.0.3/32 -m comment --comment "name: \"podman\" id: \"demo.web.0\"" -j CNI-bbbbbbbbbbbbbbbbbbbbbbbb
-            -A POSTROUTING -s 10.9.0.3/32 -m comment --comment "name: \"stellar\" id: \"demo.web.0\"" -j CNI-cccccccccccccccccccccccc
-            -A CNI-0123456789abcdef01234567 -d 172.16.0.0/22 -m comment --comment "name: \"stellar\" id: \"demo.web.0\"" -j ACCEPT
-            -A CNI-bbbbbbbbbbbbbbbbbbbbbbbb ! -d 224.0.0.0/4 -m comment --comment "name: \"podman\" id: \"demo.web.0\"" -j MASQUERADE
-            -A CNI-dddddddddddddddddddddddd -d 172.16.0.0/22 -m comment --comment "name: \"stellar\" id: \"half.made.0\"" -j ACCEPT
-            -A OUTPUT -j CNI-dddddddddddddddddddddddd
-            COMMIT
-            """#
-        let network = try #require(IPv4Subnet("172.16.0.0/12"))
-        let nat = FirewallTables(saved).nat
-        let chain = "CNI-0123456789abcdef01234567"
-        #expect(
-            EarlierMasquerade.removal(from: nat, in: network) == [
-                #"-D POSTROUTING -s 172.16.0.2/32 -m comment --comment "name: \"stellar\" id: \"demo.web.0\"" -j \#(chain)"#,
-                "-F \(chain)", "-X \(chain)",
-            ]
-        )
-        #expect(EarlierMasquerade.removal(from: nat, in: try #require(IPv4Subnet("10.8.0.0/16"))) == [])
-    }
 }

@@ -166,33 +166,6 @@ struct ReplicatedStoreTests {
         }
     }
 
-    @Test func aFileOfTheFirstFormatBecomesWritesOfThisNode() async throws {
-        try await TemporaryDirectory.with { path in
-            let database = try await Database.open(path: path + "/test.db")
-            let old = [
-                (StoreBucket.apps, "demo"), (StoreBucket.nameserver, "x.example"), (StoreBucket.network, "subnets.a"),
-                (StoreBucket.network, "routes.10.0.0.0/8"), (StoreBucket.network, "ips.a.demo.web.0"),
-            ]
-            try await database.write { connection in
-                for (bucket, key) in old { try Buckets(connection).set(key, in: bucket, to: Array(key.utf8)) }
-            }
-            let store = try await ReplicatedStore.alone(database, node: "a")
-            #expect(store.value(StoreBucket.apps, "demo")?.value == Array("demo".utf8))
-            #expect(store.entries(StoreBucket.network).map(\.key.key) == ["routes.10.0.0.0/8", "subnets.a"])
-            #expect(store.value(StoreBucket.nameserver, "x.example")?.origin == "a")
-            // Addresses stay with the node, and nothing is migrated twice.
-            let left = try await database.read { connection in
-                try [StoreBucket.apps, StoreBucket.network, StoreBucket.nameserver].flatMap { bucket in
-                    try Buckets(connection).entries(in: bucket).map(\.key)
-                }
-            }
-            #expect(left == ["ips.a.demo.web.0"])
-            let again = try await ReplicatedStore.alone(database, node: "a")
-            #expect(again.everything == store.everything)
-            await database.close()
-        }
-    }
-
     @Test func aFullDiskFailsTheWholeWrite() async throws {
         try await with { database, store in
             let kept = try await store.write([StoreChange("b", "kept", [1])])
