@@ -2,6 +2,12 @@
 
 N ?= 3
 
+# The commit that --version reports (Package.swift).
+ifndef STELLAR_COMMIT
+STELLAR_COMMIT := $(shell scripts/commit.sh)
+endif
+export STELLAR_COMMIT
+
 .PHONY: help build release demo demo-clean lab lab-clean test soak format lint docs bench generate sim sim-report
 
 help:

@@ -5,6 +5,9 @@ import PackageDescription
 /// Set by the project's own scripts (`scripts/lib.sh`). A warning that a later compiler has must not break programs that use us.
 let isStrict = Context.environment["STELLAR_STRICT"] != nil
 
+/// The commit that `--version` reports. The Makefile sets it from `scripts/commit.sh`.
+let commit = Context.environment["STELLAR_COMMIT"] ?? ""
+
 // One list of settings for every Swift target: language mode 6, imports that say who may see them, no warnings.
 let swiftSettings: [SwiftSetting] =
     [
@@ -156,7 +159,10 @@ let package = Package(
         // What they stand on.
         library(
             "StellarAPI",
-            ["StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", logging, protobuf] + nio
+            [
+                "CStellarVersion", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", logging,
+                protobuf,
+            ] + nio
         ),
         library("StellarRPCProtobuf", ["StellarRPC", protobuf] + nio),
         library("StellarRPC", ["CNghttp2", "COpenSSL", "StellarPlatform", deque, logging] + nio),
@@ -174,6 +180,7 @@ let package = Package(
         system("CSQLite", "sqlite3", apt: "libsqlite3-dev"),
         .target(name: "CCurl", cSettings: [.define("_GNU_SOURCE")]),
         .target(name: "CStellarLinux", cSettings: [.define("_GNU_SOURCE")]),
+        .target(name: "CStellarVersion", cSettings: [.define("STELLAR_COMMIT", to: "\"\(commit)\"")]),
 
         // Fixtures: real containerd, registry, images and network namespaces for the tests.
         library(

@@ -8,6 +8,7 @@ help_if_requested "$@"
 cd "$(dirname "$0")/.."
 scripts/packages.sh build
 scripts/swift-version.sh
+export STELLAR_COMMIT=${STELLAR_COMMIT:-$(scripts/commit.sh)}
 # libstdc++ (Swift's runtime is written in C++) is linked in, too: loading and relocating it would take a sixth of the time
 # that sctl needs to start. The linker searches a folder first that has only this library.
 static=$PWD/.build-release-static

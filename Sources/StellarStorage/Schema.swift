@@ -36,7 +36,10 @@ package struct Schema: Sendable {
 
     private static func check(format found: Int64, path: String) throws(StorageError) {
         guard found >= format else {
-            throw StorageError(.olderSchema, "\(path) was written by an earlier version, and this version cannot read it")
+            throw StorageError(
+                .olderSchema,
+                "\(path) was written by an earlier version, and this version cannot read it"
+            )
         }
         guard found == format else {
             throw StorageError(

@@ -8,7 +8,7 @@ struct Stellar: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stellar",
         abstract: "A cluster of container hosts without a master: the daemon of one node.",
-        version: "stellar version \(StellarVersion.current)",
+        version: "stellar version \(StellarVersion.description)",
         subcommands: [Server.self, Config.self, DoctorCommand.self, ProxyNamesCommand.self]
     )
 

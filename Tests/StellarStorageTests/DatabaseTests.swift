@@ -149,7 +149,9 @@ struct DatabaseTests {
     }
 
     /// - Parameter headerFormat: 0 if the earlier version crashed before its first checkpoint.
-    @Test(arguments: [0, 1, 3] as [UInt8]) func fileOfAnEarlierVersionIsRefusedAndLeftAlone(headerFormat: UInt8) async throws {
+    @Test(arguments: [0, 1, 3] as [UInt8]) func fileOfAnEarlierVersionIsRefusedAndLeftAlone(
+        headerFormat: UInt8
+    ) async throws {
         let directory = try TemporaryDirectory()
         let source = directory.path + "/test.db"
         let database = try await Database.open(path: source, schema: .local)

@@ -16,5 +16,5 @@ enum BuildInformation {
     static let platform = "linux/\(architecture)"
 
     /// As `sctl --version` prints it.
-    static var line: String { "sctl version \(version) \(platform)" }
+    static var line: String { "sctl version \(StellarVersion.description) \(platform)" }
 }

@@ -26,7 +26,9 @@ struct VersionShow: Verb {
 
     private func printClient() {
         switch globals.output {
-        case .table: console.writeOut("Client:\n" + Self.line("Version", BuildInformation.version))
+        case .table:
+            let revision = StellarVersion.revision.isEmpty ? "" : Self.line("Revision", StellarVersion.revision)
+            console.writeOut("Client:\n" + Self.line("Version", BuildInformation.version) + revision)
         case .json: console.print(VersionVersionResponse().jsonText())
         }
     }
@@ -46,7 +48,8 @@ struct VersionShow: Verb {
 extension VersionVersionResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "client_version": BuildInformation.version, "version": version, "revision": revision,
+            "client_version": BuildInformation.version, "client_revision": StellarVersion.revision, "version": version,
+            "revision": revision,
             "containerd_version": containerdVersion, "containerd_revision": containerdRevision,
         ]
     }
