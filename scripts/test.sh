@@ -106,15 +106,16 @@ summary() {
     [ ${#failed[@]} = 0 ]
 }
 
-stage 10 "format" scripts/format.sh --lint || true
-stage 5 "house rules" scripts/tidy.sh || true
+# The download waits for the network, so it runs during the build.
+begin 10 "download of the newest Caddy, containerd and CNI plugins" scripts/newest-programs.sh "$newest" || true
+download=("$id" "$log" "$limit" "$what")
 # No later stage can run without the build.
-stage 45 "build" swift build "${lean_build[@]}" --build-tests || { summary; exit 1; }
+stage 45 "build" swift build "${lean_build[@]}" --build-tests || { wait; summary; exit 1; }
 stage 5 "no full Foundation" \
     scripts/check-foundation.sh .build/debug/stellar .build/debug/sctl .build/debug/stellar-log .build/debug/stellar-cni-ipam || true
 stage 15 "the demo" scripts/test-demo.sh .build/debug || true
 has_newest=true
-if ! stage 10 "download of the newest Caddy, containerd and CNI plugins" scripts/newest-programs.sh "$newest"; then
+if ! finish "${download[@]}"; then
     has_newest=false
     [ "${STELLAR_REQUIRE_NEWEST-}" = 1 ] || unset 'failed[-1]'
 fi
@@ -131,11 +132,11 @@ beside=(nice -n 19)
 export NO_COLOR=1
 tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel)
 # Parts that take about equally long. The two runs of the proxy tests are one part: they take turns.
-proxy='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder)Tests'
-with_newest="$proxy|^IntegrationTests\.(NewestPrograms|Readme)Tests|^StellarDaemonTests\.ProxyConfigurationTests"
+proxy='^IntegrationTests\.(Proxy[A-Za-z]*|Ending)Tests'
+with_newest='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder|NewestPrograms|Readme)Tests|^StellarDaemonTests\.ProxyConfigurationTests'
 apps='^IntegrationTests\.((App[A-Za-z]*|Address|Store|Stranger)FaultTests)'
-clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests)'
-services='^IntegrationTests\.(HealingOnNodes|ExampleApp|ContainerSecurity|AccessAttack|Tutorial|Port|Rollout|Volume)Tests'
+clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests|HostNetworkTests)'
+services='^IntegrationTests\.(HealingOnNodes|ExampleApp|ContainerSecurity|AccessAttack|CertificateOrder|Tutorial|Port|Rollout|Volume)Tests'
 in_turn=(flock --close "$newest")
 begin 60 "integration tests: proxy" "${in_turn[@]}" "${in_own_network[@]}" "${tests[@]}" --filter "$proxy" "$@" || true
 proxy_tests=("$id" "$log" "$limit" "$what")
@@ -160,10 +161,11 @@ other_tests=("$id" "$log" "$limit" "$what")
 # A set then has the same order in each run, so that a seed gives the same run (Docs/Testing.md).
 begin 60 "simulations" "${beside[@]}" env SWIFT_DETERMINISTIC_HASHING=1 "${tests[@]}" --filter '^SimulationTests\.' "$@" || true
 simulations=("$id" "$log" "$limit" "$what")
+stage 20 "format" "${beside[@]}" scripts/format.sh --lint || true
+stage 20 "house rules" "${beside[@]}" scripts/tidy.sh || true
 stage 20 "the embedding example" "${beside[@]}" scripts/test-embedding.sh || true
 stage 30 "types, as the release build checks them" "${beside[@]}" scripts/check-release.sh || true
 stage 20 "documentation" "${beside[@]}" scripts/docs.sh || true
-finish "${simulations[@]}" || true
 finish "${proxy_tests[@]}" || true
 if $has_newest; then finish "${newest_tests[@]}" || true; fi
 finish "${service_tests[@]}" || true
@@ -182,4 +184,5 @@ stage 40 "all other tests (required: ${STELLAR_REQUIRE:-nothing})" \
     "${tests[@]}" --skip '^(Integration|Simulation|GossipPeer)Tests\.' --skip "$daemon" "$@" || true
 finish "${daemon_tests[@]}" || true
 finish "${peer_tests[@]}" || true
+finish "${simulations[@]}" || true
 summary
