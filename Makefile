@@ -8,7 +8,7 @@ STELLAR_COMMIT := $(shell scripts/commit.sh)
 endif
 export STELLAR_COMMIT
 
-.PHONY: help build release demo demo-clean lab lab-clean test soak format lint docs bench generate sim sim-report
+.PHONY: help build release demo demo-clean lab lab-clean test-unit test soak format lint docs bench generate sim sim-report
 
 help:
 	@echo 'make build       builds stellar, sctl and their helper binaries (debug)'
@@ -17,6 +17,7 @@ help:
 	@echo 'make demo-clean  removes everything that make demo made'
 	@echo 'make lab         starts a cluster of N=3 hosts on this machine, for hands-on use (root)'
 	@echo 'make lab-clean   removes it'
+	@echo 'make test-unit   runs the unit tests, in under two minutes once built'
 	@echo 'make test        runs every test, on real containerd, CNI and registry (root)'
 	@echo 'make soak        runs the fault tests in their long form: SOAK=10 (minutes for each random one; root)'
 	@echo 'make bench       measures speed and size, as ratios against peers in the same run (root)'
@@ -47,6 +48,9 @@ lab:
 
 lab-clean:
 	@scripts/lab.sh clean
+
+test-unit:
+	@scripts/test-unit.sh
 
 test:
 	@scripts/test.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# packages.sh SET...: installs the missing Debian packages of the sets (build, run, demo, test, bench).
+# packages.sh SET...: installs the missing Debian packages of the sets (build, unit, run, demo, test, bench).
 #
 # Does nothing, and does not run apt, if all of them are installed. Services of the packages (redis, a registry, Serf) do not
 # start, neither now nor at the next boot: the demo and the tests start their own.
@@ -11,6 +11,8 @@ cd "$(dirname "$0")/.."
 # First the packages that the Swift toolchain needs to start and to link, then the C libraries.
 build="binutils ca-certificates git libc6-dev libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev pkg-config"
+# Programs that unit tests start without checking that they are installed.
+unit="curl iproute2 openssl procps python3 zstd"
 run="ca-certificates containerd containernetworking-plugins iproute2 iptables procps runc"
 demo="busybox-static caddy curl dnsutils docker-registry nftables redis-server redis-tools"
 test="$demo chromium e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev ldnsutils libnss3-tools musl-tools
@@ -27,11 +29,12 @@ for set in "$@"; do
     case $set in
         # apt does not have Swift: report that first, not after everything else is installed.
         build) scripts/swift-version.sh --there; wanted+=" $build" ;;
+        unit) wanted+=" $unit" ;;
         run) wanted+=" $run" ;;
         demo) wanted+=" $demo" ;;
         test) wanted+=" $test" ;;
         bench) wanted+=" $bench" ;;
-        *) fail "unknown set '$set'; the sets are build, run, demo, test and bench" ;;
+        *) fail "unknown set '$set'; the sets are build, unit, run, demo, test and bench" ;;
     esac
 done
 
