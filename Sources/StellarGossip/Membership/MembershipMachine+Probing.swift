@@ -16,6 +16,7 @@ extension MembershipMachine {
         var evidence = Evidence()
         /// The node acknowledged the ping on a stream.
         var hasStreamAck = false
+        var comparison: Comparison?
     }
 
     /// A ping that this node sent for another one.
@@ -38,14 +39,17 @@ extension MembershipMachine {
         let member = self[slot]
         let interval = awareness.scale(configuration.probeInterval)
         let timeout = member.roundTrip?.timeout(limit: configuration.probeTimeout) ?? configuration.probeTimeout
-        let ping = ownPing(to: member.name)
+        let comparison = startComparison(now: now)
+        var ping = ownPing(to: member.name)
+        ping.view = comparison?.view
         probe = Probe(
             slot: slot,
             name: member.name,
             sequence: ping.sequence,
             sent: now,
             indirect: now + min(timeout, interval),
-            end: now + interval
+            end: now + interval,
+            comparison: comparison
         )
         counters.probes += 1
         var messages = [ping.encoded()]
@@ -191,13 +195,15 @@ extension MembershipMachine {
 
     // MARK: Pings of other nodes, acknowledgements
 
-    mutating func acknowledge(_ ping: Ping, from source: GossipEndpoint) {
+    mutating func acknowledge(_ ping: Ping, from source: GossipEndpoint, now: GossipTime) {
         guard ping.node.isEmpty || ping.node == name else {
             counters.misdirectedPings += 1
             return
         }
         let back = Self.replyTo(ping.sourceAddress, ping.sourcePort, source)
-        send([Acknowledgement(sequence: ping.sequence).encoded()], to: back, hasChecksum: false)
+        var ack = Acknowledgement(sequence: ping.sequence)
+        if let view = ping.view, isSameView(view, now: now) { ack.view = view }
+        send([ack.encoded()], to: back, hasChecksum: false)
     }
 
     private static func replyTo(_ address: WireAddress, _ port: UInt16, _ source: GossipEndpoint) -> GossipEndpoint {
@@ -234,6 +240,7 @@ extension MembershipMachine {
         if let current = probe, current.sequence == ack.sequence {
             probe = nil
             awareness.apply(-1)
+            if let comparison = current.comparison { finish(comparison, with: current.name, theirView: ack.view) }
             if !current.isIndirect, slots[current.slot]?.name == current.name {
                 slots[current.slot]?.measured(now - current.sent)
             }

@@ -2,7 +2,9 @@
 /// is how a node joins.
 extension MembershipMachine {
     mutating func startPushPull(using random: inout some RandomNumberGenerator) {
-        let peers = pick(1, using: &random) { $0.state == .alive && $0.name != name }
+        let partner = pushPullPartner.flatMap { slotOfName[$0] }.flatMap { self[$0].state == .alive ? [$0] : nil }
+        pushPullPartner = nil
+        let peers = partner ?? pick(1, using: &random) { $0.state == .alive && $0.name != name }
         for slot in peers { effects.append(.pushPull(with: self[slot].endpoint)) }
     }
 
@@ -15,6 +17,7 @@ extension MembershipMachine {
 
     mutating func schedulePushPullsSoon(now: GossipTime, using random: inout some RandomNumberGenerator) {
         earlyPushPullsLeft = Self.earlyPushPulls
+        needsComparison = false
         nextPushPull = min(nextPushPull, now + pushPullDelay(using: &random))
     }
 

@@ -25,6 +25,7 @@ extension MembershipMachine {
         nextProbe = now
         nextGossip = now
         nextPushPull = now
+        needsComparison = false
         if let current = probe {
             probe = nil
             if slots[current.slot]?.name == current.name { startProbe(of: current.slot, now: now) }

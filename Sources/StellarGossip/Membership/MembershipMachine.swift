@@ -74,6 +74,12 @@ package struct MembershipMachine: Sendable {
     var nextPushPull: GossipTime
     /// How many early push/pulls are still to come, before the interval of the formula applies.
     var earlyPushPullsLeft = 0
+    /// Whether the next push/pull is a periodic one for which no probe has compared member lists yet.
+    var needsComparison = false
+    /// The node whose member list differed in the last comparison. The next push/pull goes to it.
+    var pushPullPartner: String?
+    /// When this node last compared its member list for another node.
+    var lastComparison: GossipTime?
     /// Never after the earliest end of a suspicion; it may be before it.
     var nextSuspicion: GossipTime?
 
@@ -195,6 +201,7 @@ package struct MembershipMachine: Sendable {
             gossip(now: now, using: &random)
         }
         if now >= nextPushPull {
+            needsComparison = earlyPushPullsLeft == 0
             nextPushPull = now + pushPullDelay(using: &random)
             startPushPull(using: &random)
         }
@@ -213,7 +220,7 @@ package struct MembershipMachine: Sendable {
         noticeSleep(now: now, using: &random)
         switch message {
         case .ping(let ping):
-            acknowledge(ping, from: source)
+            acknowledge(ping, from: source, now: now)
             receivePing(of: ping.sourceNode, from: source, now: now, using: &random)
         case .indirectPing(let request): relay(request, from: source, now: now)
         case .acknowledgement(let ack): receive(ack, now: now, using: &random)

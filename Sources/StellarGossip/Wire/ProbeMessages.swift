@@ -11,6 +11,8 @@ package struct Ping: Sendable, Hashable {
     package var sourceAddress: WireAddress = .none
     package var sourcePort: UInt16 = 0
     package var sourceNode = ""
+    /// A checksum of the sender's member list, for the target to compare with its own. memberlist ignores this field.
+    package var view: UInt32?
 
     package init(sequence: UInt32, node: String) {
         self.sequence = sequence
@@ -44,6 +46,8 @@ package struct Acknowledgement: Sendable, Hashable {
     package var sequence: UInt32
     /// The application's bytes; coordinates in Serf.
     package var payload: [UInt8] = []
+    /// The ping's ``Ping/view``, if the target has the same member list.
+    package var view: UInt32?
 
     package init(sequence: UInt32) {
         self.sequence = sequence
@@ -62,12 +66,13 @@ package struct NegativeAcknowledgement: Sendable, Hashable {
 extension Ping {
     func encoded() -> [UInt8] {
         var writer = MessagePackWriter(.ping)
-        writer.map(2 + sourceFields(sourceAddress, sourcePort, sourceNode))
+        writer.map((view == nil ? 2 : 3) + sourceFields(sourceAddress, sourcePort, sourceNode))
         writer.key("Node")
         writer.string(node)
         writer.key("SeqNo")
         writer.unsigned(sequence)
         writer.source(sourceAddress, sourcePort, sourceNode)
+        writer.view(view)
         return writer.bytes
     }
 
@@ -81,6 +86,7 @@ extension Ping {
             case "SourceAddr": message.sourceAddress = try reader.address()
             case "SourcePort": message.sourcePort = try reader.uint16()
             case "SourceNode": message.sourceNode = try reader.nodeName()
+            case "View": message.view = try reader.uint32()
             default: return false
             }
             return true
@@ -131,11 +137,12 @@ extension IndirectPing {
 extension Acknowledgement {
     func encoded() -> [UInt8] {
         var writer = MessagePackWriter(.acknowledgement)
-        writer.map(2)
+        writer.map(view == nil ? 2 : 3)
         writer.key("Payload")
         writer.byteArray(payload)
         writer.key("SeqNo")
         writer.unsigned(sequence)
+        writer.view(view)
         return writer.bytes
     }
 
@@ -146,6 +153,7 @@ extension Acknowledgement {
             switch key {
             case "Payload": message.payload = try reader.byteArray(maximum: WireLimits.payload)
             case "SeqNo": message.sequence = try reader.uint32()
+            case "View": message.view = try reader.uint32()
             default: return false
             }
             return true
@@ -181,6 +189,12 @@ private func sourceFields(_ address: WireAddress, _ port: UInt16, _ node: String
 }
 
 extension MessagePackWriter {
+    fileprivate mutating func view(_ checksum: UInt32?) {
+        guard let checksum else { return }
+        key("View")
+        unsigned(checksum)
+    }
+
     fileprivate mutating func source(_ address: WireAddress, _ port: UInt16, _ node: String) {
         if !address.isEmpty {
             key("SourceAddr")
