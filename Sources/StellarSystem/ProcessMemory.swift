@@ -15,18 +15,22 @@ public enum ProcessMemory {
 
     /// Worth the milliseconds that a trim takes.
     private static let worthwhileBytes = 8 << 20
-    /// A daemon at rest uses less of its program and its libraries; a pull or a deploy uses more.
-    private static let restingFileBytes = 22 << 20
 
-    /// Gives the kernel back what small objects leave when they are freed, until cancelled: glibc keeps it, for each thread. After the
-    /// first period, also the code that only the start needed, and later that of a deploy.
+    /// Returns unused memory to the kernel once per period, until cancelled.
+    ///
+    /// That is the memory of freed small objects, which glibc keeps for each thread, and the pages of code that only startup or
+    /// a deploy needed.
     public static func returnFreed(every period: Duration) async {
         var floor = residentBytes
+        // The code that the process uses at rest, the least that any period has needed. Releasing that code again
+        // would only cause page faults.
+        var restingFileBytes = Int.max
         guard (try? await Task.sleep(for: period)) != nil else { return }
         returnCode()
         while (try? await Task.sleep(for: period)) != nil {
             if residentBytes > floor + worthwhileBytes { malloc_trim(0) }
-            if fileBytes > restingFileBytes { returnCode() }
+            restingFileBytes = min(restingFileBytes, fileBytes)
+            if fileBytes > restingFileBytes + worthwhileBytes { returnCode() }
             floor = residentBytes
         }
     }
