@@ -186,6 +186,8 @@ extension StellarCluster {
                 every: .milliseconds(100)
             ) { () -> Int32?? in
                 if let status = daemon?.status { return .some(status) }
+                // Starting sctl takes CPU time from the daemon that is starting.
+                guard access("\(stateDirectory)/stellar.sock", F_OK) == 0 else { return nil }
                 return try await run("version").status == 0 ? .some(nil) : nil
             }
             if let ended { throw StellarHost.DaemonEnded(status: ended, log: tailOfLog()) }

@@ -107,6 +107,8 @@ package final class StellarHost {
             if let status = daemon?.status { return .some(status) }
             // On the socket, which is made after the port and needs no certificates.
             let state = flags.lastIndex(of: "--state-dir").map { flags[$0 + 1] } ?? stateDirectory
+            // Starting sctl takes CPU time from the daemon that is starting.
+            guard access("\(state)/stellar.sock", F_OK) == 0 else { return nil }
             let socket = "unix://\(state)/stellar.sock"
             let result = try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", socket, "version"])
             return result.status == 0 ? .some(nil) : nil
