@@ -82,7 +82,8 @@ struct AppPartitionFaultTests {
     private func heal(_ cluster: StellarCluster, replicas: Int) async throws {
         try await cluster.heal()
         try await cluster.seeEachOther()
-        try await eventually("\(replicas) replicas run version 2", within: .seconds(180), every: .seconds(1)) { () -> Bool? in
+        try await eventually("\(replicas) replicas run version 2", within: .seconds(180), every: .seconds(1)) {
+            () -> Bool? in
             for node in cluster.nodes {
                 let text = try await node.sctl("apps", "inspect", "shop")
                 let listed = Set(text.matches(of: /shop\.web\.\d+/).map(\.output))

@@ -95,11 +95,16 @@ struct LongAbsenceTests {
 
     @Test func aCommandFromAPartitionOfMonthsIsQuarantined() async throws {
         let (isQuarantined, found) = try await ClusterSimulation.with(1) { cluster in
-            cluster.give(.create(try ClusterSimulation.shop("1")), about: "shop", on: 0)
-            cluster.run(for: .seconds(20))
             cluster.cutOff(2)
             cluster.run(for: .seconds(20))
-            cluster.give(.create(try ClusterSimulation.shop("2")), about: "shop", on: 2)
+            var app = try ClusterSimulation.shop("1")
+            cluster.give(.create(app), about: "shop", on: 2)
+            // Once the majority has purged a later tombstone, it cannot tell whether `shop` was deleted too.
+            app.name = "other"
+            for kind in [CommandLedger.Command.Kind.create(app), .delete] {
+                cluster.run(for: .seconds(20))
+                cluster.give(kind, about: "other", on: 0)
+            }
             cluster.run(for: .seconds(60))
             cluster.passMonths()
             let found = Self.settle(cluster)
