@@ -43,7 +43,8 @@ package struct ReplicaRestarter: Sendable {
                     continue
                 }
                 failures = await context.dispatcher.restart(batch, on: desired.assignment, progress)
-                if failures.isEmpty { failures = await waitUntilHealthy(batch, of: desired) }
+                guard failures.isEmpty else { continue }
+                failures = await context.observingReplicas { await waitUntilHealthy(batch, of: desired, wokenBy: $0) }
             }
             if let error = SlotFailure.error(failures, withLog: true) { throw error }
         }
@@ -63,14 +64,18 @@ package struct ReplicaRestarter: Sendable {
     }
 
     /// - Returns: the replicas that did not become healthy in time.
-    private func waitUntilHealthy(_ ids: [ContainerID], of desired: DesiredApp) async -> [SlotFailure] {
+    private func waitUntilHealthy(
+        _ ids: [ContainerID],
+        of desired: DesiredApp,
+        wokenBy alarm: Alarm
+    ) async -> [SlotFailure] {
         let clock = context.clock
         let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
         // Only the replica's node knows the timings of an image's own health check, so assume the defaults.
         let checks = ids.map { desired.app.service(named: $0.service)?.healthCheck ?? HealthCheck(probe: .none) }
         let limit = checks.map { $0.startPeriod + $0.interval * $0.retries + $0.timeout }.max() ?? .zero
         let end = clock.now + limit + Self.reportTimeout
-        while true {
+        while !Task.isCancelled {
             let statuses = ids.compactMap { id -> (id: ContainerID, status: ReplicaStatus)? in
                 guard let node = desired.assignment[id], available.contains(node) else { return nil }
                 return context.store.fact(of: id, on: node).map { (id, $0) }
@@ -86,7 +91,9 @@ package struct ReplicaRestarter: Sendable {
                     )
                 }
             }
-            guard (try? await clock.sleep(for: .milliseconds(100))) != nil else { return [] }
+            alarm.set(end)
+            await alarm.wait()
         }
+        return []
     }
 }

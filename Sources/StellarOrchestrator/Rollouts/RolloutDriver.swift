@@ -11,8 +11,8 @@ struct RolloutDriver {
         var progress: ProgressHandler
     }
 
-    /// How often to check whether replicas are ready.
-    private static let period = Duration.milliseconds(100)
+    /// How often to check the nodes' liveness and the progress deadline while no status changes.
+    private static let period = Duration.seconds(1)
 
     private let name: String
     private let command: AppVersion.Write
@@ -40,6 +40,11 @@ struct RolloutDriver {
 
     /// - Throws: ``AppError`` if the rollout is rolled back, paused or superseded.
     mutating func run() async throws {
+        let context = context
+        try await context.observingReplicas { try await run(wokenBy: $0) }
+    }
+
+    private mutating func run(wokenBy alarm: Alarm) async throws {
         // After `rollout resume`, failed replicas get another try: the user may have fixed the cause.
         var retriesFailed = watcher?.command == .rollout(name, .resume)
         while let (desired, version) = try await dispatchLatest() {
@@ -57,7 +62,7 @@ struct RolloutDriver {
             {
                 if await !postpone(failure.id, among: replicas) { try await abort(desired, version, failure) }
             } else {
-                try await advance(desired, version, replicas)
+                try await advance(desired, version, replicas, alarm)
             }
         }
     }
@@ -125,7 +130,8 @@ struct RolloutDriver {
     private mutating func advance(
         _ desired: DesiredApp,
         _ version: AppVersion,
-        _ replicas: [RolloutGate.Replica]
+        _ replicas: [RolloutGate.Replica],
+        _ alarm: Alarm
     ) async throws {
         switch gate.verdict(replicas, now: context.clock.now) {
         case .wait(let ids):
@@ -134,7 +140,9 @@ struct RolloutDriver {
                 guard waiting.updateValue(message, forKey: replica.id) != message else { continue }
                 progress(SlotProgress(id: replica.id, node: replica.node, state: .starting, message: message))
             }
-            try await context.clock.sleep(for: Self.period)
+            let nextCheck = context.clock.now + Self.period
+            alarm.set(min(gate.nextReady ?? nextCheck, nextCheck))
+            await alarm.wait()
         case .passed:
             let unavailable = await context.nodes().filter { !$0.isAvailable }
             for id in waiting.keys.sorted() {

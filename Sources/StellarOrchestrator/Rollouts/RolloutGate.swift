@@ -26,7 +26,7 @@ struct RolloutGate: Sendable {
     }
 
     private enum State {
-        case working
+        case ready
         case pending
         case failed(String)
     }
@@ -38,6 +38,8 @@ struct RolloutGate: Sendable {
     private var overdue: Set<ContainerID> = []
     /// When the number of ready replicas last changed. `progress_deadline` counts from here.
     private var lastProgress: Instant
+    /// When the next replica without a health check will have run for long enough, as of the last verdict.
+    private(set) var nextReady: Instant?
 
     init(now: Instant) {
         lastProgress = now
@@ -45,9 +47,10 @@ struct RolloutGate: Sendable {
 
     mutating func verdict(_ replicas: [Replica], now: Instant) -> Verdict {
         var (working, pending) = (0, [Replica]())
+        nextReady = nil
         for replica in replicas {
             switch state(of: replica, now: now) {
-            case .working: working += 1
+            case .ready: working += 1
             case .pending where overdue.contains(replica.id): working += 1
             case .pending: pending.append(replica)
             case .failed(let reason):
@@ -55,7 +58,10 @@ struct RolloutGate: Sendable {
                 working += 1
             }
         }
-        if working != self.working { (self.working, lastProgress) = (working, now) }
+        if working != self.working {
+            self.working = working
+            lastProgress = now
+        }
         for replica in pending where now - lastProgress >= replica.service.update.progressDeadline {
             let limit = GoDuration.format(replica.service.update.progressDeadline)
             guard replica.service.update.onFailure != .proceed else {
@@ -88,18 +94,20 @@ struct RolloutGate: Sendable {
         else { return .pending }
         switch state {
         case .running: break
-        case .stopped: return status.isOver == true ? .working : .pending
+        case .stopped: return status.isOver == true ? .ready : .pending
         case .restarting, .failed: return .failed(status.reason)
         case .waiting, .pulling, .creating, .starting, .deleting, .removed: return .pending
         }
         if runs[replica.id]?.pid != status.pid { runs[replica.id] = (status.pid, now) }
         switch status.health {
-        case .known(.healthy): return .working
+        case .known(.healthy): return .ready
         case .known(.unhealthy): return .failed("it is unhealthy: \(status.healthReason ?? "")")
         case .known(.starting), .unknown: return .pending
         case nil:
-            let since = runs[replica.id]?.since ?? now
-            return now - since >= replica.service.update.minHealthyTime ? .working : .pending
+            let ready = (runs[replica.id]?.since ?? now) + replica.service.update.minHealthyTime
+            if ready <= now { return .ready }
+            nextReady = min(nextReady ?? ready, ready)
+            return .pending
         }
     }
 }
