@@ -2,7 +2,7 @@ import StellarGossip
 import StellarSimulation
 import StellarStore
 
-/// Runs the cluster: ready jobs first, then the next event of gossip or the next timer, whichever is earlier.
+/// The simulation's event loop. It runs all ready jobs, then advances to the next gossip event or timer.
 extension ClusterSimulation {
     func run(for duration: Duration) {
         let end = time + duration.inNanoseconds
@@ -20,10 +20,10 @@ extension ClusterSimulation {
         gossip.advance(to: end)
     }
 
-    /// An app book may be behind its store for a moment.
+    /// Nanoseconds between cache checks. An app cache may lag briefly, so only a mismatch seen twice in a row counts.
     private static let comparisonInterval: Int64 = 2_000_000_000
 
-    /// Compares the app books with their stores, also while there are faults.
+    /// Periodically checks each daemon's app cache against its store, even while faults are active.
     private func compareBooks() {
         guard time >= nextComparison else { return }
         nextComparison = time + Self.comparisonInterval
@@ -54,7 +54,7 @@ extension ClusterSimulation {
         }
     }
 
-    /// Gives the stores what gossip reports.
+    /// Delivers gossip messages and membership changes to each node's store.
     private func deliverReports() {
         for (index, report) in gossip.takeReports() {
             guard let receive = lives[index]?.report else { continue }
@@ -67,11 +67,11 @@ extension ClusterSimulation {
         }
     }
 
-    /// Runs a body as a task of a life.
+    /// Runs `body` as a task of the given daemon process. The task stops running if that process crashes.
     func task(_ life: SimulatedLife, _ body: @escaping @Sendable () async -> Void) {
         Task(executorPreference: life.executor) { await body() }
     }
 
-    /// Runs a body after a delay.
+    /// Runs `body` after a delay in simulated time.
     func after(_ nanoseconds: Int64, _ body: @escaping () -> Void) { timers.insert(body, at: time + nanoseconds) }
 }

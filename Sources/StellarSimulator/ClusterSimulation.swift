@@ -9,48 +9,49 @@ import StellarStorage
 import StellarStore
 import StellarSystem
 
-/// A cluster of shipped daemons in one thread: gossip, store, app book, slot machines and coordinator, on simulated
-/// networks, disks, clocks and hosts. One seed determines the run.
+/// A cluster of real daemons that runs on one thread, with simulated networks, disks, clocks and hosts.
 ///
-/// Machines of gossip run in ``GossipSimulation``. Everything above them is tasks, which ``JobScheduler`` runs; they wait
-/// only for simulated time. This file has what a scenario can do to the cluster; `+Running` runs it.
+/// The seed fully determines a run. The gossip state machines run in `GossipSimulation`. The store, agent and
+/// orchestrator run as tasks on a ``JobScheduler`` and only ever wait for simulated time.
+///
+/// This file has the operations that a scenario can perform. The event loop is in `ClusterSimulation+Running.swift`.
 final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a simulation
     var gossip: GossipSimulation
     let scheduler: JobScheduler
     var timers = EventHeap<() -> Void>()
     private var nodes: [Node] = []
-    /// Gets what `sctl events` would show, with the node that reports it.
+    /// Called for each event that `sctl events` would show, with the index of the node that reports it.
     var onEvent: (_ node: Int, _ text: String) -> Void = { _, _ in }
     var hosts: [SimulatedHost] = []
-    /// The running daemon of each node.
+    /// Each node's daemon process, or nil if it is down.
     var lives: [SimulatedLife?] = []
-    /// The last daemon of each node: what it had in memory.
+    /// Each node's most recent daemon. It is kept after a crash so that checks can read its in-memory state.
     var lastDaemons: [SimulatedDaemon?] = []
     var sleepers: [Int: CheckedContinuation<Void, any Error>] = [:]
     var nextSleeper = 0
     var calls = SimulatedCalls()
-    /// Nodes that crash after so many jobs.
+    /// Scheduled crashes. Each node crashes when the scheduler's job count reaches `count`.
     var crashes: [(count: Int, node: Int)] = []
     var ledger = CommandLedger()
-    /// By node, what it has granted.
+    /// The leases that each node has granted, keyed by node index.
     var grants: [Int: LeaseGrants] = [:]
-    /// By node, when its daemon last started, ended or stood still.
+    /// When each node's daemon last started or resumes from a pause, keyed by node index.
     var outages: [Int: Int64] = [:]
-    /// Seconds that have passed on the clocks of all stores beside the simulated time: months need not be simulated.
+    /// Seconds added to every node's clocks on top of simulated time, so that months can pass without being simulated.
     private(set) var passed: Int64 = 0
-    /// Whether nodes were cut off from each other while they passed.
+    /// Whether the network was partitioned during a call to ``passMonths()``.
     private(set) var wasSplitForMonths = false
-    /// By node, the error of its wall clock, in seconds.
+    /// The offset of each node's wall clock in seconds, keyed by node index.
     var clockErrors: [Int: Int64] = [:]
     private let directory: String
 
-    /// Their subnets are in 172.16.0.0/16.
+    /// The number of /22 node subnets that fit in 172.16.0.0/16.
     static let maximumNodes = 64
-    /// The seconds of all wall clocks at the start: in 2026.
+    /// The wall-clock time at which a simulation starts, in seconds since 1970 (February 2026).
     static let beginning: Int64 = 1_770_000_000
-    /// Where the clocks of all nodes begin. Only distances from it matter.
+    /// An arbitrary origin for all nodes' continuous clocks. Only offsets from it matter.
     private static let zero = ContinuousClock.now
-    /// A transaction takes up to this long.
+    /// The maximum random delay of a database transaction, in nanoseconds.
     private static let diskDelay: Int64 = 4_000_000
 
     init(seed: UInt64, directory: String) {
@@ -64,9 +65,9 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         self.directory = directory
     }
 
-    /// Nanoseconds since the start.
+    /// The simulated time, in nanoseconds since the start.
     var time: Int64 { gossip.time }
-    /// When the app books are compared with their stores next, and what differed the last time.
+    /// When to next check the app caches against their stores. `bookDifferences` holds the last check's mismatches.
     var nextComparison: Int64 = 0
     var bookDifferences: Set<String> = []
 
@@ -76,7 +77,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
 
     var count: Int { hosts.count }
 
-    /// The nodes whose daemon runs.
+    /// The indices of the nodes whose daemon is running.
     var up: [Int] { lives.indices.filter { lives[$0] != nil } }
 
     func index(of name: String) -> Int { gossip.names.firstIndex(of: name) ?? 0 }
@@ -85,12 +86,12 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
 
     func subnet(_ index: Int) -> IPv4Subnet {
         guard let subnet = try? IPv4Subnet.parse("172.16.\(index * 4).0/22") else {
-            preconditionFailure("too many nodes")  // why: callers keep to maximumNodes
+            preconditionFailure("too many nodes")  // why: callers never exceed maximumNodes
         }
         return subnet
     }
 
-    /// All nodes, as one of them sees them.
+    /// Returns the cluster's membership as seen by the node at `index`.
     func views(of index: Int) -> [NodeView] {
         let machine = gossip.nodes[index].machine
         let now = GossipTime(nanoseconds: gossip.localTime(index))
@@ -107,11 +108,11 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         return NodeView.all(members, own: node(index))
     }
 
-    // MARK: Lives
+    // MARK: Daemon lifecycle
 
     /// Adds a node and starts its daemon.
     ///
-    /// - Parameter rate: how fast its clocks go; 1 is right.
+    /// `rate` is the speed of the node's clocks relative to simulated time; 1 means no drift.
     func add(_ described: Node? = nil, rate: Double = 1) {
         let index = count
         var node = described ?? Node(id: "n\(index)")
@@ -169,7 +170,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         }
     }
 
-    /// Ends a daemon's process. What is in its memory is lost.
+    /// Kills a node's daemon. Its in-memory state is lost, but its containers keep running.
     func crash(_ index: Int) {
         guard let life = lives[index] else { return }
         life.executor.end()
@@ -178,11 +179,11 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         gossip.crash(index)
         endCalls(of: life)
         ledger.crashed(index)
-        // Otherwise hundreds of lives would keep their files open.
+        // Close the database, or hundreds of crashed daemons would keep their files open.
         if let database = life.database { Task(executorPreference: LifeExecutor(scheduler)) { await database.close() } }
     }
 
-    /// Stops a daemon's process for a time, as by SIGSTOP.
+    /// Suspends a node's daemon for the given time, as if by SIGSTOP.
     func pause(_ index: Int, for duration: Duration) {
         guard let life = lives[index] else { return }
         gossip.pause(index, for: duration)
@@ -191,26 +192,27 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         after(duration.inNanoseconds) { life.executor.resume() }
     }
 
-    /// The host and its daemon end; processes and namespaces go with the kernel.
+    /// Kills a node's daemon and container processes and clears its network namespaces. Does not restart the daemon.
     func reboot(_ index: Int) {
         crash(index)
         hosts[index].reboot()
         grants[index] = nil
     }
 
-    /// The same, and the host does not respond any more, until its group of the network is removed.
+    /// Like ``reboot(_:)``, but the host also stays unreachable until its entry in `gossip.network.groups` is removed.
     func powerOff(_ index: Int) {
         reboot(index)
         gossip.network.groups[index] = -1 - index
     }
 
-    /// Ends all daemons and closes their files.
+    /// Stops all daemons and closes their files.
     func end() {
         for index in lives.indices { crash(index) }
         run(for: .seconds(1))
     }
 
-    /// Runs a body in a thread of its own, since nothing else may run the jobs of daemons, with a directory in memory.
+    /// Runs `body` on a dedicated thread, so that only the simulation's scheduler runs the daemons' jobs. `body`
+    /// receives a temporary in-memory directory.
     static func inOwnThread<R: Sendable>(_ body: @escaping @Sendable (_ directory: String) -> R) async throws -> R {
         let directory = "/dev/shm/stellar-simulation-\(UInt64.random(in: 0 ... .max))"
         try Disk.makeDirectory(directory, mode: 0o700)
@@ -222,12 +224,12 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
 
     func diskPath(_ index: Int) -> String { "\(directory)/n\(index).db" }
 
-    /// Copies a node's disk.
+    /// Saves a copy of a node's database for ``replaceDisk(_:withCopy:)``.
     func copyDisk(_ index: Int) {
         for part in ["", "-wal"] { copy(diskPath(index) + part, to: diskPath(index) + ".old" + part) }
     }
 
-    /// Replaces the disk of a node that is down with the copy, or with an empty one.
+    /// Replaces a stopped node's database with the saved copy, or with an empty one.
     func replaceDisk(_ index: Int, withCopy isCopy: Bool) {
         for part in ["", "-wal", "-shm"] { unlink(diskPath(index) + part) }
         guard isCopy else { return }
@@ -250,14 +252,14 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
 
     // MARK: Clocks
 
-    /// The shipped rules, with a shorter time between two searches for tombstones to forget.
+    /// The default store configuration, but with more frequent tombstone purges.
     static var storeConfiguration: StoreConfiguration {
         var configuration = StoreConfiguration()
         configuration.purgeInterval = .seconds(20)
         return configuration
     }
 
-    /// Months pass, in which nothing happens: afterwards live nodes have forgotten old deletes, and the nodes that are lost.
+    /// Moves all clocks forward by 80 days, so that running nodes purge old tombstones and forget failed nodes.
     func passMonths() {
         if !gossip.network.groups.isEmpty { wasSplitForMonths = true }
         for _ in 0..<2 {
@@ -266,7 +268,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         }
     }
 
-    /// The clocks of a node, as a life of its daemon has them.
+    /// Returns the simulated clock for a daemon process, including its node's drift and wall-clock offset.
     func clock(of life: SimulatedLife) -> HostClock {
         let index = life.index
         return HostClock(

@@ -4,7 +4,7 @@ import StellarSimulation
 final class JobScheduler: @unchecked Sendable {  // why: one thread runs a simulation
     private var ready: [(job: UnownedJob, life: LifeExecutor)] = []
     private var random: SplitMix64
-    /// Jobs that ran.
+    /// The number of jobs that have run.
     private(set) var count = 0
 
     init(seed: UInt64) {
@@ -27,11 +27,11 @@ final class JobScheduler: @unchecked Sendable {  // why: one thread runs a simul
     }
 }
 
-/// The executor of one life of a daemon. The jobs of a crashed daemon never run.
+/// The task executor of one daemon process. Once the process has crashed, its jobs never run.
 final class LifeExecutor: TaskExecutor, @unchecked Sendable {  // why: one thread runs a simulation
     private let scheduler: JobScheduler
     private(set) var isAlive = true
-    /// The jobs of a paused process; nil while it runs.
+    /// The jobs that were enqueued while the process is paused, or nil if it is not paused.
     private var held: [UnownedJob]?
 
     init(_ scheduler: JobScheduler) {
@@ -45,7 +45,7 @@ final class LifeExecutor: TaskExecutor, @unchecked Sendable {  // why: one threa
 
     func end() { isAlive = false }
 
-    /// Stops the process as by SIGSTOP.
+    /// Suspends the process, as if by SIGSTOP.
     func pause() { held = held ?? [] }
 
     func resume() {
@@ -54,14 +54,14 @@ final class LifeExecutor: TaskExecutor, @unchecked Sendable {  // why: one threa
     }
 }
 
-/// The executor of a simulated daemon's database: one job at a time, in order, each after the delay of a disk.
+/// The executor of a simulated daemon's database. It runs jobs in order, each after a simulated disk delay.
 final class DiskExecutor: SerialExecutor, @unchecked Sendable {  // why: one thread runs a simulation
     private let life: LifeExecutor
     private let schedule: (_ body: @escaping () -> Void) -> Void
-    /// Whether jobs still run after the life has ended: the simulation closes the file.
+    /// Set after a crash. Jobs then run immediately, so that the simulation can close the database file.
     private var isClosing = false
 
-    /// - Parameter schedule: runs a body after the delay of the disk, later than every earlier body.
+    /// `schedule` must run each closure after a simulated disk delay, in the order of submission.
     init(_ life: LifeExecutor, schedule: @escaping (_ body: @escaping () -> Void) -> Void) {
         self.life = life
         self.schedule = schedule

@@ -1,6 +1,6 @@
 import Glibc
 
-/// A thread of its own for a body that runs for long and waits for nothing.
+/// Runs long, synchronous work on a dedicated thread.
 enum OwnThread {
     static func run<R: Sendable>(_ body: @escaping @Sendable () -> R) async -> R {
         await withCheckedContinuation { continuation in

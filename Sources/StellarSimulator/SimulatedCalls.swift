@@ -6,11 +6,11 @@ import StellarSimulation
 import StellarState
 import StellarStore
 
-/// The calls between daemons that are under way.
+/// The calls and streams that are in flight between daemons.
 struct SimulatedCalls {
     struct Call {
         var caller: SimulatedLife
-        /// nil until the request has arrived.
+        /// The process that handles the call, or nil until the request has arrived.
         var server: SimulatedLife?
         var lastProgress: Int64
         var fail: (Cause) -> Void
@@ -22,17 +22,15 @@ struct SimulatedCalls {
     var refusesExchanges = false
 }
 
-/// Calls on simulated connections: they wait while the link is cut, and fail when an end crashes or is silent for too long.
+/// Simulated RPCs. A call blocks while the link is down, and fails if the server crashes or a timeout expires.
 extension ClusterSimulation {
-    /// How often a blocked connection tries again, as TCP does.
+    /// How often a blocked connection retransmits, in nanoseconds.
     static let retryPeriod: Int64 = 100_000_000
     private static let watchPeriod: Int64 = 1_000_000_000
 
-    /// Calls a node.
+    /// Runs `body` on the daemon of the node at `index`, as if by a remote call.
     ///
-    /// - Parameters:
-    ///   - silence: the longest time without a sign of life.
-    ///   - limit: the longest time of the whole call.
+    /// The call fails if the node is unreachable for `silence`, or if the whole call takes longer than `limit`.
     func call<R: Sendable>(
         _ index: Int,
         from caller: SimulatedLife,
@@ -43,7 +41,7 @@ extension ClusterSimulation {
         let id = calls.next
         calls.next += 1
         return try await withTaskCancellationHandler {
-            // Unsafe: if the caller crashes, nothing resumes it.
+            // Use an unsafe continuation, because it is never resumed if the caller crashes.
             try await withUnsafeThrowingContinuation { (continuation: UnsafeContinuation<R, any Error>) in
                 guard !Task.isCancelled else { return continuation.resume(throwing: CancellationError()) }
                 calls.open[id] = SimulatedCalls.Call(caller: caller, lastProgress: time) {
@@ -75,7 +73,7 @@ extension ClusterSimulation {
         calls.open.removeValue(forKey: id)?.fail(Cause(code, message))
     }
 
-    /// Ends a call whose other end is silent for too long.
+    /// Fails a call once its server has been unreachable for `silence` nanoseconds.
     private func watch(_ id: Int, _ index: Int, _ silence: Int64) {
         guard let call = calls.open[id], call.caller.isAlive else { return }
         if gossip.isStreamOpen(call.caller.index, index) { calls.open[id]?.lastProgress = time }
@@ -85,9 +83,9 @@ extension ClusterSimulation {
         after(Self.watchPeriod) { self.watch(id, index, silence) }
     }
 
-    /// Carries something to a node, as soon as the link lets it through.
+    /// Simulates sending a message to a node, retrying while the link is down.
     ///
-    /// - Parameter arrive: gets the life that receives it; nil if the node is down.
+    /// On delivery, `arrive` is called with the receiving process, or with nil if the node's daemon is down.
     func transmit(from sender: SimulatedLife, to index: Int, _ arrive: @escaping (SimulatedLife?) -> Void) {
         after(gossip.streamDelay()) { self.pass(sender, index, arrive) }
     }
@@ -100,7 +98,7 @@ extension ClusterSimulation {
             }
             arrive(life)
         } else {
-            // A host that can be reached refuses the connection.
+            // The daemon is down. Its host refuses the connection, but only once the host is reachable.
             guard gossip.network.connects(sender.index, index), gossip.network.connects(index, sender.index) else {
                 return after(Self.retryPeriod) { self.pass(sender, index, arrive) }
             }
@@ -108,7 +106,7 @@ extension ClusterSimulation {
         }
     }
 
-    /// The connections of a process end with it.
+    /// Resets the calls and streams of a crashed process.
     func endCalls(of life: SimulatedLife) {
         for (id, call) in calls.open.sorted(by: { $0.key < $1.key }) {
             if call.caller === life { calls.open[id] = nil }

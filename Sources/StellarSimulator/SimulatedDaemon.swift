@@ -19,7 +19,7 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
     var apps: Orchestrator { controlPlane.orchestrator }
     var view: AppsView { controlPlane.view }
     var node: LocalNode { LocalNode(reconciler: reconciler) }
-    /// Events of containerd.
+    /// Injects containerd events into the agent.
     let signals: AsyncStream<RuntimeSignal>.Continuation
     private let events: AsyncStream<RuntimeSignal>
     private let gossip: SimulatedStoreGossip
@@ -99,11 +99,11 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
     }
 }
 
-/// A process: from the start of a daemon until its crash.
+/// One simulated daemon process, from its start until it crashes. A restart creates a new instance.
 final class SimulatedLife: @unchecked Sendable {  // why: one thread runs a simulation
     let index: Int
     let executor: LifeExecutor
-    /// nil until the daemon has read its disk.
+    /// The daemon, or nil until it has loaded its state from disk.
     var daemon: SimulatedDaemon?
     var database: Database?
     var report: (@Sendable (StoreGossipNews) -> Void)?

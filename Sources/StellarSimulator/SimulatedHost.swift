@@ -3,22 +3,22 @@ import StellarCore
 import StellarSimulation
 import StellarState
 
-/// How badly the steps of simulated hosts go.
+/// Fault injection settings for the operations ("steps") of a ``SimulatedHost``.
 struct HostFaults: Sendable {
-    /// The probability that a step fails and does nothing.
+    /// The probability that a step fails without taking effect.
     var failure = 0.0
-    /// The probability that a step does its work and reports a failure.
+    /// The probability that a step takes effect but still reports a failure.
     var lie = 0.0
     /// The probability that a step takes up to ``slowest``.
     var slowness = 0.0
     var slowest = Duration.seconds(8)
-    /// By their names, steps that take this much longer.
+    /// Extra delays, keyed by step name.
     var delays: [String: Duration] = [:]
     /// The names of steps that always fail.
     var broken: Set<String> = []
-    /// Replicas with this argument fail all their health checks.
+    /// Replicas that have this process argument fail every health check.
     var sickArgument: String?
-    /// The probability that the event of an exit is lost.
+    /// The probability that a process's exit event is dropped.
     var lostEvents = 0.0
     /// The probability that a health check fails.
     var sickness = 0.0
@@ -30,42 +30,42 @@ struct HostFault: Error, CustomStringConvertible {
 
 typealias HostPorts = RuntimePort & NetworkPort & FilesPort & ProcessPort & ProbePort
 
-/// containerd, the network, the files and the processes of one host, which outlive the daemon.
+/// Simulates one host's containerd, network, files and processes. This state survives daemon crashes.
 ///
-/// Each step takes simulated time before and after its work. If the daemon crashes in that time, the work is done or not,
-/// and nobody knows which.
+/// Each operation waits in simulated time both before and after it takes effect, so a daemon that crashes during an
+/// operation cannot know whether it happened.
 final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread runs a simulation
     struct Container {
         var service: Service
         var pid: UInt32?
         var isRunning = false
         var exitStatus: UInt32?
-        /// A later command has allowed it to run twice.
+        /// Whether the replica released its lease because a later command removed its run-once restriction.
         var gaveLeaseBack = false
     }
 
     var containers: [String: Container] = [:]
     var namespaces: Set<String> = []
-    /// The address of each connected namespace; nil for loopback alone.
+    /// The IP address of each attached namespace, or nil if it has only a loopback interface.
     var attached: [String: IPv4Address?] = [:]
     var directories: Set<String> = []
     var images: Set<String> = []
     var faults = HostFaults()
-    /// The allocator that the CNI plugin calls: the daemon that runs.
+    /// Allocates an IP address by calling the running daemon, as the CNI plugin does.
     var allocate: @Sendable (String) async throws -> IPv4Address = { _ in throw HostFault(description: "no daemon") }
-    /// The time of the daemon that runs.
+    /// Sleeps on the running daemon's clock.
     var clock: @Sendable (Duration) async throws -> Void = { _ in }
-    /// Whether the daemon knows that a replica may run on one node at most.
+    /// Returns whether this host's daemon considers a replica run-once, meaning it may run on at most one node.
     var runsOnce: (String) -> Bool = { _ in false }
-    /// A replica that may run on one node at most has been started here.
+    /// Called when a run-once replica starts on this host.
     var startedOnce: (String) -> Void = { _ in }
-    /// An address that two namespaces had at once.
+    /// Describes the last IP address conflict between two namespaces, if there was one.
     private(set) var doubleAddress: String?
     private var random: SplitMix64
-    /// Each process has the next one.
+    /// The most recently assigned process ID.
     private(set) var lastPID: UInt32 = 100
 
-    /// Images that no registry has begin with this.
+    /// Images with this prefix do not exist in any registry.
     static let missingImage = "docker.io/missing"
 
     static func canPull(_ image: String) -> Bool { !image.hasPrefix(missingImage) }
@@ -74,17 +74,17 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
         random = SplitMix64(seed: seed)
     }
 
-    // MARK: What a scenario does
+    // MARK: Scenario controls
 
     var running: [String] { containers.filter(\.value.isRunning).keys.sorted() }
 
-    /// Ends a process.
+    /// Makes a container's process exit with the given status.
     func end(_ id: String, _ status: UInt32) {
         containers[id]?.isRunning = false
         containers[id]?.exitStatus = status
     }
 
-    /// Processes, tasks and namespaces end with the kernel.
+    /// Clears all processes, tasks and network namespaces. Containers, images and files survive.
     func reboot() {
         for id in containers.keys {
             containers[id]?.pid = nil
@@ -201,7 +201,7 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
     }
 
     func startTask(_ id: ContainerID) async throws {
-        // The daemon cannot take back this call when it learns more.
+        // Check before the delay: the daemon cannot cancel this call if the service becomes run-once meanwhile.
         let needsLease = runsOnce(id.description)
         try await step("start") {
             let id = id.description

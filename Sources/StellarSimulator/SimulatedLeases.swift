@@ -5,7 +5,7 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// Leases of other nodes, over simulated calls.
+/// Requests leases from other nodes over simulated calls.
 struct SimulatedLeases: LeasePort {
     let life: SimulatedLife
     let cluster: ClusterSimulation
@@ -29,12 +29,12 @@ struct SimulatedLeases: LeasePort {
 }
 
 extension ClusterSimulation {
-    /// What a node has granted outlives its daemon, and not the run of its machine.
+    /// Returns a node's lease table. Its grants survive a daemon restart, but not a reboot.
     func leaseTable(_ index: Int, _ clock: HostClock) -> LeaseTable {
         LeaseTable(grants[index] ?? LeaseGrants(since: clock.monotonic), clock: clock) { self.grants[index] = $0 }
     }
 
-    /// Notes which replicas go on without their lease, as a command has allowed them to run twice, and which have one again.
+    /// Tracks which replicas released their lease because they are no longer run-once, and which hold one again.
     fileprivate func note(_ claims: [LeaseClaim], by index: Int) {
         for claim in claims {
             let id = claim.slot.description
@@ -46,27 +46,28 @@ extension ClusterSimulation {
         }
     }
 
-    /// A replica that may run on one node at most has been started.
+    /// Called when a run-once replica starts. Records a violation if it is also running on another node.
     func startedOnce(_ id: String, on index: Int) {
         guard runsOnce(id, as: index) else { return }
         for other in hosts.indices where other != index {
-            // One that ran without having to run once goes on until its node knows of the change, and has asked for a lease.
+            // A replica that started before its service became run-once may keep running until its node learns of the
+            // change and requests a lease.
             guard let container = hosts[other].containers[id], container.isRunning, container.service.runsOnce,
                 !container.gaveLeaseBack
             else { continue }
-            // Without a daemon, nothing ends a container. Guarantees.md says so.
+            // Nothing can stop a container while its daemon is down. Guarantees.md documents this exception.
             guard runsOnce(id, as: other), time - (outages[other] ?? .min / 2) > Self.outageLimit else { continue }
             ledger.add(.twice, at: time, "\(id) on nodes \(other) and \(index)")
         }
     }
 
-    /// Whether a node knows that a replica is to run once: a newer command may have changed that, and is on its way.
+    /// Whether the given node considers a replica run-once. Nodes can disagree while a newer command is propagating.
     func runsOnce(_ id: String, as index: Int) -> Bool {
         guard let id = ContainerID(id), let daemon = lives[index]?.daemon else { return false }
         return daemon.reconciler.book.current.serviceThatRunsOnce(id) != nil
     }
 
-    /// After a daemon was away, it has a lease's term to find out.
+    /// Nanoseconds that a daemon has after an outage to notice that it lost a lease and to stop the replica.
     private static let outageLimit: Int64 = 45_000_000_000
 }
 

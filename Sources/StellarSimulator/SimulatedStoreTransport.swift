@@ -4,7 +4,7 @@ import StellarSimulation
 import StellarState
 import StellarStore
 
-/// Gossip as the transport of a store.
+/// Connects a store to the simulated gossip layer.
 struct SimulatedStoreGossip: StoreGossip {
     let life: SimulatedLife
     let cluster: ClusterSimulation
@@ -14,7 +14,7 @@ struct SimulatedStoreGossip: StoreGossip {
         for view in cluster.views(of: life.index) where !view.isSelf {
             report(view.status == .alive || view.status == .suspect ? .alive(view.id) : .lost(view.id))
         }
-        // Until the process ends: nothing resumes it.
+        // Suspend until the process ends. Nothing is ever sent on this stream.
         let (stream, _) = AsyncStream<Void>.makeStream()
         for await _ in stream {}
     }
@@ -28,7 +28,7 @@ struct SimulatedStoreGossip: StoreGossip {
     }
 }
 
-/// The stores of other nodes, over simulated calls and streams.
+/// Connects a store to the stores of other nodes over simulated calls and streams.
 struct SimulatedStoreTransport: StoreTransport {
     let life: SimulatedLife
     let cluster: ClusterSimulation
@@ -74,19 +74,19 @@ struct SimulatedStoreTransport: StoreTransport {
     }
 }
 
-/// A stream between two daemons: messages arrive whole and in order, wait while the link is cut, and fail when an end has
-/// crashed.
+/// A bidirectional stream between two daemons. Messages arrive whole and in order. The stream blocks while the link is
+/// down, and fails if either daemon crashes.
 final class SimulatedStream: @unchecked Sendable {  // why: one thread runs a simulation
     private struct End {
         var arrived: [[UInt8]] = []
         var isFinished = false
         var waiter: CheckedContinuation<[UInt8]?, any Error>?
-        /// On their way to this end; nil is the end of all messages.
+        /// Messages in flight to this end. A nil element marks the end of the stream.
         var coming: [[UInt8]?] = []
         var isMoving = false
     }
 
-    /// The caller's, and once the call has arrived that of the other side.
+    /// The calling process, followed by the serving process once it has accepted the stream.
     private(set) var lives: [SimulatedLife]
     private var ends = [End(), End()]
     private var failure: StorePeerError?
@@ -170,7 +170,7 @@ final class SimulatedStream: @unchecked Sendable {  // why: one thread runs a si
 }
 
 extension ClusterSimulation {
-    /// Opens a stream for an exchange; the other side serves it when the call arrives.
+    /// Opens a stream for a store sync. The other node starts serving it when the request arrives.
     fileprivate func open(_ caller: SimulatedLife, to index: Int) -> SimulatedStream {
         let id = calls.next
         calls.next += 1

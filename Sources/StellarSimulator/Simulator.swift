@@ -7,10 +7,9 @@ import StellarSystem
 
 /// Runs clusters of Stellar daemons in simulated time. It needs no root, no network and no containerd.
 package enum Simulator {
-    /// Plays the script of a file.
+    /// Runs the scenario file at `path` and returns its timeline as text.
     ///
-    /// - Parameter picture: the path of an SVG file to write.
-    /// - Returns: the timeline, for people.
+    /// If `picture` is not nil, the timeline is also written to that path as SVG.
     package static func play(_ path: String, picture: String?) async throws -> String {
         func read(_ path: String) -> [UInt8]? { ProcFile.bytes(path, limit: AppFile.maximumSize + 1) }
         guard let bytes = read(path) else { throw Disk.failure("read", path) }
@@ -21,12 +20,13 @@ package enum Simulator {
         return timeline.text
     }
 
-    /// Runs the random commands and faults of seeds, and checks all invariants.
+    /// Runs a randomized scenario for each seed and checks all invariants.
     ///
     /// - Parameters:
-    ///   - text: `7,9,100-200`.
-    ///   - isShort: whether each seed has many short episodes about rollouts and healing.
-    /// - Returns: whether they held in all runs.
+    ///   - text: A list of seeds and ranges, such as `7,9,100-200`.
+    ///   - isShort: Whether to run many short episodes that focus on rollouts and rescheduling.
+    ///   - report: Receives a description of each failed run, and then a summary.
+    /// - Returns: Whether the invariants held in all runs.
     package static func check(seeds text: String, isShort: Bool, report: (String) -> Void) async throws -> Bool {
         guard let seeds = SimulationSeeds.parse(text) else {
             throw AppError(.invalidArgument, "\"\(text)\" is not a list of seeds such as 7,9,100-200")

@@ -6,12 +6,12 @@ import StellarRPCProtobuf
 import StellarState
 import SwiftProtobuf
 
-/// `stellar.services.application.v1.Application`.
+/// Implements the gRPC service `stellar.services.application.v1.Application`.
 struct ApplicationService: Sendable {
     var apps: Orchestrator
     var view: AppsView
     var proxy: ProxyService
-    /// What does not work on this node at the moment.
+    /// Returns a description of each problem that this node currently has.
     var problems: @Sendable () async -> [String]
     var permissions = Permissions()
     var bus = MessageBus()
@@ -20,7 +20,7 @@ struct ApplicationService: Sendable {
         RPCService(name: StellarMethods.Application.serviceName, methods: originalMethods + streams + inspections)
     }
 
-    /// Those that clients of the original know.
+    /// The methods that the original Go implementation of Stellar also has, kept compatible with its clients.
     private var originalMethods: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Application.info) { (_: ApplicationInfoRequest, _) in
@@ -184,7 +184,7 @@ struct ApplicationService: Sendable {
         try await permissions.acting(for: call) {
             try await ProgressRelay.run(command) { try await writer.send($0.message(own: node)) }
         }
-        // The replicas run, but clients may be unable to reach them.
+        // Warn about problems that may keep clients from reaching the replicas, although the command succeeded.
         var warnings = warnsOfProblems ? await problems().map { "\(node): \($0)" } : []
         if let app {
             let after = ProxyRoutes(apps.context.cache.current.apps.values)

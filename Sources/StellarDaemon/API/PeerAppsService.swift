@@ -7,9 +7,9 @@ import StellarState
 import StellarStore
 import SwiftProtobuf
 
-/// `io.stellar.peer.v1.Apps`: this node's share of commands that other nodes took.
+/// Implements the gRPC service `io.stellar.peer.v1.Apps`, which other nodes call to run their commands on this node.
 struct PeerAppsService: Sendable {
-    /// A tenth of ``PeerTimeout/silence``.
+    /// The interval between heartbeats on a response stream. Must be well below ``PeerTimeout/silence``.
     static let heartbeat = Duration.seconds(1)
 
     var node: LocalNode
@@ -62,7 +62,7 @@ struct PeerAppsService: Sendable {
         return Slot(id: id, service: service)
     }
 
-    /// Says what happens as it happens, and something at least every second.
+    /// Runs `work` and streams its progress, then its outcome. Sends heartbeats so that the caller does not time out.
     private func respond(
         _ writer: RPCResponseWriter<PeerAppEvent>,
         _ work: @escaping @Sendable (@escaping ProgressHandler) async throws -> PeerAppOutcome

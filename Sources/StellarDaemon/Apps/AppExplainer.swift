@@ -3,8 +3,10 @@ import StellarOrchestrator
 import StellarState
 import StellarStore
 
-/// Explains the state of an app from what one node knows: which node took the newest command and when its record arrived
-/// here, what each slot does, and what it waits for.
+/// Builds the output of `sctl why` from this node's view of the cluster.
+///
+/// The output says which node accepted the latest command, when its record arrived here, what state each replica is in,
+/// and what the replica is waiting for.
 struct AppExplainer {
     private let selection: Selection
     private let picture: AppsPicture
@@ -14,15 +16,16 @@ struct AppExplainer {
         self.picture = picture
     }
 
-    /// - Parameter now: Seconds since 1970.
-    /// - Returns: nil where this node knows nothing of that name.
+    /// Returns the explanation, or nil if this node does not know the selected app, service or replica.
+    ///
+    /// - Parameter now: The current time, in seconds since 1970.
     func lines(now: Int64) -> [String]? {
         let under = picture.pending[selection.app].map { [underWay($0, now)] } ?? []
         guard let lines = recorded(now: now) else { return under.isEmpty ? nil : under }
         return lines + under
     }
 
-    /// A command that has not written its record yet.
+    /// Describes a pending command, which has been accepted but has not written its revision yet.
     private func underWay(_ pending: PendingCommand, _ now: Int64) -> String {
         let node = picture.node(pending.node)
         let command = pending.command.summary(given: picture.book.apps[selection.app])
@@ -59,14 +62,16 @@ struct AppExplainer {
         return lines + going.map(removal)
     }
 
-    /// Both apps were created at the same time on nodes that did not see each other, or before this was checked.
+    /// Lists the app's host names that the proxy routes to an older app instead.
+    ///
+    /// Such a conflict arises if both apps were created during a network partition, or before deploys checked for it.
     private func refusedHosts() -> [String] {
         ProxyRoutes(picture.book.apps.values).refused.filter { $0.app == selection.app }.map { refused in
             "The proxy serves \(refused.host) for \(refused.holder), which is the older app; use another host name."
         }
     }
 
-    /// How far a change has come, and what became of one that did not work.
+    /// Describes the progress of the current rollout, and the reason for a rollback if there was one.
     private func rollout(_ desired: DesiredApp) -> [String] {
         let name = selection.app
         let back =
@@ -97,7 +102,7 @@ struct AppExplainer {
         picture.node(node).isAvailable && picture.fact(id, on: node)?.state == .known(.running)
     }
 
-    // MARK: The record
+    // MARK: Latest command
 
     private func record(_ desired: DesiredApp, _ now: Int64) -> [String] {
         guard let version = picture.book.versions[selection.app]?.command else { return [] }
@@ -135,7 +140,7 @@ struct AppExplainer {
     }
 
     private func time(_ seconds: Int64, _ now: Int64) -> String {
-        // Another node reported it: it can be any number.
+        // The timestamp comes from another node and can have any value, so guard against overflow.
         let (age, isNonsense) = now.subtractingReportingOverflow(seconds)
         guard !isNonsense else { return "an impossible time" }
         guard age >= -ClockCheck.tolerance.components.seconds else {
@@ -146,7 +151,7 @@ struct AppExplainer {
         return "\(WallClock.rfc3339(seconds)) (\(ago == "now" ? "just now" : "\(ago) ago"))"
     }
 
-    // MARK: Slots
+    // MARK: Replicas
 
     private func slot(_ id: ContainerID, _ name: String, _ desired: DesiredApp, _ now: Int64) -> [String] {
         let node = picture.node(name)
@@ -211,7 +216,7 @@ struct AppExplainer {
         return "\(id) waits for its node: \(node.standing).\(last)\(advice)"
     }
 
-    /// What becomes of a replica whose node is not alive.
+    /// Explains whether and when a replica on a failed node will be rescheduled.
     private func outlook(_ service: Service?, _ node: NodeView) -> String {
         let forget = "If \(node.id) does not come back: sctl cluster forget --move-apps \(node.id)."
         guard let service else { return forget }
@@ -227,7 +232,7 @@ struct AppExplainer {
             + "Then another node takes it over, if one has room."
     }
 
-    /// Where a replica comes from that is on its way.
+    /// Explains which node a replica was moved from, and why.
     private func move(_ id: ContainerID, _ node: String, _ desired: DesiredApp, _ now: Int64) -> [String] {
         guard let move = desired.moves[id] else { return [] }
         let start = "\(id) went from \(move.from) to \(node) at \(time(move.since, now))"

@@ -8,7 +8,9 @@ import SwiftProtobuf
 // Conversions between the orchestrator's types and protobuf messages.
 
 extension SlotProgress {
-    /// - Parameter own: This node, where the line names no other.
+    /// Converts the progress update to a protobuf message.
+    ///
+    /// - Parameter own: This node's ID, used if the update does not name a node.
     func message(own: String) -> ApplicationCreateProgress {
         var message = ApplicationCreateProgress()
         message.slot = id.description
@@ -26,7 +28,7 @@ extension SlotProgress {
         return message
     }
 
-    /// nil for what is no slot's, or of a later version.
+    /// Returns nil if the message has no valid replica ID, or has a state that this version does not know.
     init?(_ message: ApplicationCreateProgress) {
         guard let id = ContainerID(message.slot), let state = SlotState(rawValue: message.state) else { return nil }
         self.init(id: id, node: message.node, state: state, message: message.message, log: message.log)

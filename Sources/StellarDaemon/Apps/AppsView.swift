@@ -7,11 +7,13 @@ import StellarStore
 import StellarSystem
 import SwiftProtobuf
 
-/// What people see of the apps of all nodes, read from the store. It calls no node, so a dead node delays nothing: it
-/// shows what each node reported last, with the node's state.
+/// Provides the status of all apps in the cluster for the API.
+///
+/// It reads from the local store and never calls other nodes, so a dead node cannot delay it. Each replica is shown
+/// with the status that its node last reported, along with the state of that node.
 package struct AppsView: Sendable {
     var reconciler: Reconciler
-    /// All nodes, this one first.
+    /// Returns all nodes, starting with this one.
     var nodes: @Sendable () async -> [NodeView]
 
     package func applications() async -> [ApplicationApp] {
@@ -29,14 +31,14 @@ package struct AppsView: Sendable {
             }
             return message
         }
-        // A create from this definition must not bring back a service that was deleted by itself.
+        // Leave out services that were deleted individually, so that redeploying this definition does not restore them.
         var app = desired.app
         app.services = desired.services
         message.definition = ApplicationCreateRequest(app)
         return message
     }
 
-    /// Explains the state of an app, a service or a replica, one line a fact.
+    /// Returns the lines that `sctl why` prints for an app, a service or a replica.
     package func why(_ name: String) async throws -> [String] {
         guard let selection = Selection(name) else { throw AppError.notFound(name) }
         let picture = await picture()
@@ -45,7 +47,7 @@ package struct AppsView: Sendable {
         return lines
     }
 
-    /// The forms that an app has had, the newest first.
+    /// Returns an app's revisions, newest first.
     func history(of name: String) throws -> [ApplicationVersion] {
         let desired = try reconciler.book.current.desired(name)
         let items = AppHistory.items(of: name, in: reconciler.store)
@@ -69,29 +71,29 @@ package struct AppsView: Sendable {
     }
 }
 
-/// What one node knows of the apps at one moment.
+/// A snapshot of this node's view of all apps.
 struct AppsPicture: Sendable {
     var own: String
     var book: AppCache
-    /// Of this node's slots.
+    /// The status of each replica on this node.
     var statuses: [ContainerID: SlotStatus]
-    /// Slots that this node is removing.
+    /// The replicas that this node is removing.
     var leaving: Set<ContainerID>
     var nodes: [String: NodeView]
     var store: any StorePort
-    /// The commands that have not written a record yet, by app.
+    /// The commands that have not written a revision yet, keyed by app name.
     var pending: [String: PendingCommand]
-    /// Seconds since 1970.
+    /// The time of the snapshot, in seconds since 1970.
     var now: Int64
 
     func node(_ id: String) -> NodeView { nodes[id] ?? .unknown(id) }
 
-    /// The state of a slot: of this node's from memory, of another node's as that node reported it last.
+    /// Returns a replica's status: from memory if it is on this node, otherwise as its node last reported it.
     func fact(_ id: ContainerID, on node: String) -> ReplicaStatus? {
         node == own ? statuses[id].map { ReplicaStatus($0, endpoints: []) } : store.fact(of: id, on: node)
     }
 
-    /// An app, also one whose first images are being pulled.
+    /// Returns the API message for an app, even if its first deploy is still pulling images.
     func message(_ name: String) -> ApplicationApp? {
         if let desired = book.apps[name] { return message(desired) }
         guard let command = pending[name] else { return nil }
@@ -104,7 +106,7 @@ struct AppsPicture: Sendable {
         }
         var message = message(desired)
         for index in message.services.indices {
-            // Where it will run is not decided.
+            // The replica has not been placed yet, so show a node only if the service is pinned to one.
             message.services[index].node = service(desired, message.services[index])?.node ?? ""
             message.services[index].status = RuntimeReplicaStatus.with { status in
                 status.state = SlotState.pulling.rawValue
@@ -118,14 +120,15 @@ struct AppsPicture: Sendable {
         ContainerID(message.name).flatMap { desired.app.service(named: $0.service) }
     }
 
-    /// `ctr-01 pulls its images since 2026-01-02T03:04:05Z`
+    /// Returns a status such as `ctr-01 pulls its images since 2026-01-02T03:04:05Z`.
     func pullMessage(for command: PendingCommand) -> String {
         let since = "its images since \(WallClock.rfc3339(command.write.time))"
         let node = node(command.node)
         return node.isAvailable ? "\(command.node) pulls \(since)" : "\(node.standing); it pulled \(since)"
     }
 
-    /// One `Service` per container, as the original has it: its name is the container's id.
+    /// Returns the API message for an app. As in the original Go implementation, the message has one `Service` per
+    /// container, named after the container's ID.
     func message(_ desired: DesiredApp) -> ApplicationApp {
         var message = ApplicationApp()
         message.name = desired.app.name
@@ -156,7 +159,7 @@ struct AppsPicture: Sendable {
         return message
     }
 
-    /// What the replicas of each service have in common.
+    /// Returns a template message for each service, with the fields that all its replicas share.
     private static func shapes(_ app: App, _ images: [String: String]) -> [String: RuntimeService] {
         var shapes: [String: RuntimeService] = [:]
         for service in app.services {
@@ -181,7 +184,7 @@ struct AppsPicture: Sendable {
         message.restarts = UInt32(clamping: fact.restarts)
         if fact.startedAt > 0 { message.startedAt.seconds = fact.startedAt }
         guard node.isAvailable else {
-            // Its present state is unknown.
+            // The node is unavailable, so its last report may be out of date.
             message.state = "unknown"
             message.reason = "\(node.standing); last reported: \(fact.summary)"
             return message

@@ -7,7 +7,7 @@ import SwiftProtobuf
 
 /// Connects the orchestrator to the real cluster, network and proxy.
 struct ClusterEnvironment: OrchestratorEnvironment {
-    /// A node that does not answer in this time checks its ports when it starts the containers.
+    /// How long to wait for a node's port check. If it times out, the node checks when it starts the containers.
     private static let portCheckTimeout = Duration.seconds(1)
 
     var cluster: ClusterOperations

@@ -6,17 +6,16 @@ package import StellarState
 package import StellarStorage
 package import StellarSystem
 
-/// The agent and the orchestrator of one node. The daemon and the simulator both assemble them here, with different adapters.
+/// The agent and the orchestrator of one node. The daemon and the simulator both use this type, with different
+/// adapters.
 package struct ControlPlane: Sendable {
     package let agent: Reconciler
     package let orchestrator: Orchestrator
     package let view: AppsView
 
-    /// Connects the parts. Nothing is read or started yet.
+    /// Creates the agent and the orchestrator without loading state or starting them.
     ///
-    /// - Parameters:
-    ///   - runner: has the adapters for containerd and the host.
-    ///   - logger: returns the logger of a subsystem.
+    /// `runner` holds the adapters for containerd and the host. `logger` returns the logger for a named subsystem.
     package init(
         node: Node,
         database: Database,

@@ -4,7 +4,7 @@ import StellarOrchestrator
 import StellarState
 
 extension Orchestrator {
-    /// The steps that a command would take, for `--dry-run`.
+    /// Returns the steps that a command would take, for `--dry-run`.
     func plan(_ request: ApplicationPlanRequest) async throws -> [ApplicationPlanStep] {
         let all = await context.nodes()
         let (previous, desired) = try await commands.dryRun(AppCommand(request))

@@ -68,7 +68,7 @@ struct RemoteNode: AppNode {
 
     private typealias Receive = @Sendable (PeerAppEvent) async throws -> Void
 
-    /// Makes a call and receives its events until the outcome.
+    /// Makes a streaming call, forwards its progress and returns its outcome. Wraps any error in `NodeUnreachable`.
     private func outcome(
         _ progress: @escaping ProgressHandler,
         _ call: @escaping @Sendable (StellarClient.PeerApps, Receive) async throws -> Void
@@ -101,7 +101,7 @@ struct RemoteNode: AppNode {
                 try await group.next()
             }
         } catch let error as RPCError where error.code == .deadlineExceeded {
-            // The connection may be to a host that is gone, so the next call makes another.
+            // The host may be gone. Drop the connection so that the next call reconnects.
             await clients.drop(view)
             throw error
         }
@@ -112,7 +112,7 @@ struct RemoteNode: AppNode {
     }
 }
 
-/// The events of one call so far, and how long the node may be silent.
+/// Tracks a streaming call's outcome and the deadline for its next event.
 private final class ReceivedEvents: Sendable {
     private struct State {
         var end: ContinuousClock.Instant
@@ -132,7 +132,7 @@ private final class ReceivedEvents: Sendable {
         }
     }
 
-    /// Never returns; throws DeadlineExceeded when the node has been silent for too long.
+    /// Waits until the node misses the deadline for its next event, then throws a `deadlineExceeded` error.
     func waitForSilence(_ message: String) async throws {
         while true {
             let end = state.withLock { $0.end }
@@ -142,14 +142,14 @@ private final class ReceivedEvents: Sendable {
     }
 }
 
-/// How long the orchestrator waits for another node's agent. They are short because a user is waiting.
+/// Timeouts for calls to another node's agent. They are short because a user is waiting.
 package enum PeerTimeout {
-    /// For the first message of a stream. A node that recently timed out gets ``quick`` instead.
+    /// The timeout for the first message of a stream. A node that recently timed out gets ``quick`` instead.
     static let firstMessage = Duration.seconds(3)
-    /// Between two messages of a stream. The agent sends a heartbeat every second.
+    /// The timeout between two messages of a stream. The agent sends a heartbeat every second.
     package static let silence = Duration.seconds(5)
-    /// For a request that the node forwards to a registry.
+    /// The timeout for a request that the node forwards to a registry.
     package static let registry = Duration.seconds(4)
-    /// For a request that the node answers from memory.
+    /// The timeout for a request that the node answers from memory.
     package static let quick = Duration.seconds(1)
 }

@@ -7,25 +7,26 @@ import StellarSimulation
 import StellarState
 import StellarStore
 
-/// Checks the invariants of a cluster whose faults are over.
+/// Checks the cluster's invariants after fault injection has stopped.
 extension ClusterSimulation {
     typealias Violation = CommandLedger.Violation
 
-    /// From the end of all faults until everything is as it should be: nodes find each other, stores converge, and a
-    /// process that crashed often starts again after ``RestartPolicy/defaultMaxDelay``.
+    /// How long the cluster may take to converge after the last fault. This allows for nodes to reconnect, for stores
+    /// to sync, and for a crash-looping process to wait out ``RestartPolicy/defaultMaxDelay``.
     static let convergenceLimit = Duration.seconds(300)
-    /// Longer than a pass of the reconciler: what is as it should be stays so.
+    /// How long the cluster must stay converged. This is longer than one pass of the reconciler.
     static let restTime = Duration.seconds(20)
-    /// A replica that runs, and may run only once from now on, stops within this if it cannot have a lease yet.
+    /// How long a running replica may take to stop if its service has become run-once and it cannot get a lease yet.
     private static let leaseTime = Duration.seconds(2)
-    /// Obsolete records are deleted only if all nodes respond in time, and networks lose packets.
+    /// How long garbage collection of obsolete records may take. A pass needs a timely response from every node, so
+    /// packet loss can make one fail.
     private static let collectionLimit = Reconciler.period * 2
-    /// What a node reports at the very end of that is on its way to the others.
+    /// Extra time for a status that was written at the last moment to reach the other nodes.
     private static let reportTime = Duration.seconds(1)
-    /// A daemon whose disk is idle responds within this.
+    /// How long a daemon may take to respond while its disk is idle.
     private static let responseLimit = Duration.seconds(10)
 
-    /// Ends all faults, and waits until the cluster is as it should be.
+    /// Clears all faults, restarts crashed daemons and waits for convergence. Records violations if it times out.
     func recover(_ network: SimulatedNetwork) {
         gossip.network = network
         for host in hosts { host.faults = HostFaults() }
@@ -36,7 +37,7 @@ extension ClusterSimulation {
         }
     }
 
-    /// A small part of ``differences()``, which is cheap.
+    /// Whether the app caches agree and no command, move or rollout is running. A cheap precheck for ``differences()``.
     private var isQuiet: Bool {
         let books = lives.map { $0?.daemon?.reconciler.book.current }
         return ledger.pending.isEmpty
@@ -48,7 +49,7 @@ extension ClusterSimulation {
             }
     }
 
-    /// Waits until the cluster is as it should be, and checks that it stays so.
+    /// Waits for the cluster to converge, checks that it stays converged, and then inspects each daemon.
     func converge() {
         _ = run(within: Self.convergenceLimit) { self.differences().isEmpty }
         run(for: Self.leaseTime)
@@ -64,14 +65,15 @@ extension ClusterSimulation {
         for index in up { ledger.add(inspect(index)) }
     }
 
-    /// The rollout statuses and placement records in a store, each with its app.
+    /// Returns the rollout statuses and placement records in a store, each with the name of its app.
     private func amendments(in store: ReplicatedStore) -> [(app: String, entry: StoreEntry)] {
         (store.entries(in: Tables.rollouts) + store.entries(in: Tables.placements)).map { entry in
             (Tables.rollouts.key(of: entry)?.app ?? Tables.placements.key(of: entry)?.replica.app ?? "", entry)
         }
     }
 
-    /// Whether a record stays until its own node has purged the app's tombstone too; see `RecordCollector`.
+    /// Whether a deleted app has a record that cannot be collected yet, because the node that deleted the app has
+    /// purged the tombstone but the node that wrote the record has not. See `RecordCollector`.
     private var hasRecordOfAHalfPurgedApp: Bool {
         let stores = up.compactMap { lives[$0]?.daemon?.store }
         return stores.flatMap(amendments).contains { name, entry in
@@ -81,7 +83,7 @@ extension ClusterSimulation {
         }
     }
 
-    /// All that is not as it should be, as far as hosts and stores show it.
+    /// Returns the invariant violations that are visible in the hosts and stores. Empty if the cluster has converged.
     func differences() -> [Violation] {
         var found: [Violation] = []
         func add(_ rule: Violation.Rule, _ detail: String) {
@@ -91,7 +93,7 @@ extension ClusterSimulation {
         for (index, daemon) in daemons.enumerated() where daemon == nil { add(.start, "node \(index)") }
         guard let first = daemons.first ?? nil, found.isEmpty else { return found }
         for command in ledger.pending { add(.stuck, "\(command.kind) of \(command.app) at node \(command.node)") }
-        // A daemon that started again goes on with the commands of its earlier run.
+        // A restarted daemon resumes its pending commands, so those must finish too.
         let names = daemons.indices.map { node($0).id }
         for app in first.store.pendingCommands(on: names, first.reconciler.book.current).keys.sorted() {
             add(.stuck, "a command about \(app)")
@@ -110,7 +112,7 @@ extension ClusterSimulation {
         let records = ledger.apps.map { ($0, first.store.records(of: $0)) }
         for (app, record) in records { found += recordDifferences(app, record) }
         let apps = records.compactMap { try? $0.1?.merged() }
-        // One that is paused waits for a person.
+        // A paused rollout is not stuck: it is waiting for the user.
         for desired in apps where desired.rollout?.state == .running {
             add(.stuck, "the rollout of \(desired.app.name)")
         }
@@ -119,12 +121,13 @@ extension ClusterSimulation {
         return found
     }
 
-    /// What all stores must have alike. Nodes forget old deletes at different times.
+    /// Returns the entries that must be equal in all stores. Tombstones are left out once ``passMonths()`` has run,
+    /// because nodes purge them at different times.
     private func entries(_ daemon: SimulatedDaemon) -> [StoreEntry] {
         passed == 0 ? daemon.store.everything : daemon.store.everything.filter { $0.value != nil }
     }
 
-    /// The app book has what the store has.
+    /// Returns a violation for each app whose entry in a daemon's app cache does not match its store.
     func bookDifferences(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
         let book = daemon.reconciler.book.current
         let stored = daemon.store.entries(in: Tables.apps)
@@ -147,12 +150,12 @@ extension ClusterSimulation {
         let kept = commands.filter { !$0.isGone }.compactMap(\.version).filter { version in
             !held.contains { version <= $0 }
         }.max()
-        // An earlier delete, of a node that was away while a later one was forgotten, is as good as none.
+        // Treat an old tombstone as no record. It can come from a node that was offline while a newer one was purged.
         let isEarlierDelete =
             passed > 0
             && record.map { $0.revision.value == nil && $0.version.command < kept ?? $0.version.command } ?? false
         guard let record, !isEarlierDelete else {
-            // A delete that is long known everywhere may be forgotten.
+            // The record may be missing because the app was deleted and its tombstone has been purged.
             if passed > 0, commands.contains(where: { $0.mayHaveDeleted(kept) }) { return [] }
             return kept.map { _ in
                 [Violation(rule: .lost, time: time, detail: "\(app): there is no record\(ledger.history(of: app))")]
@@ -182,7 +185,7 @@ extension ClusterSimulation {
         }
     }
 
-    /// The commands about an app that wait for a person's decision, as one side wrote them in a split that lasted months.
+    /// Returns the versions of an app that are quarantined because they were written during a months-long partition.
     private func quarantined(_ app: String) -> [AppVersion.Write] {
         guard wasSplitForMonths else { return [] }
         let entries = lives.flatMap { $0?.daemon?.store.snapshot().quarantined ?? [] }.map(\.entry)
@@ -196,7 +199,7 @@ extension ClusterSimulation {
         func add(_ rule: Violation.Rule, _ detail: String) {
             found.append(Violation(rule: rule, time: time, detail: "node \(index): \(detail)"))
         }
-        // Without an image, what is there of an earlier form continues.
+        // Skip replicas whose image cannot be pulled: they keep the container of an earlier revision, if any.
         for slot in slots where SimulatedHost.canPull(slot.service.image) {
             let container = host.containers[slot.id.description]
             if container?.isRunning != true {
@@ -222,20 +225,20 @@ extension ClusterSimulation {
         return found
     }
 
-    // MARK: What a daemon says
+    // MARK: Daemon inspection
 
-    /// What one daemon has in its tables, and what it shows people.
+    /// A snapshot of one daemon's internal tables and of the status that it reports to users.
     private struct Inspection: Sendable {
         var journal: [ContainerID: SlotOperation] = [:]
-        /// What the machine of each slot is doing.
+        /// The state machine of each slot.
         var machines: [ContainerID: SlotMachine] = [:]
         var addresses: [String] = []
-        /// The slots of the node that have the network.
+        /// The IDs of the node's slots that have networking enabled.
         var networked: [String] = []
-        /// The slots of the node that wait for an image that no registry has.
+        /// The node's slots whose image does not exist in any registry.
         var imageless: Set<ContainerID> = []
         var states: [String: String] = [:]
-        /// By app.
+        /// The output of `sctl why`, keyed by app name.
         var why: [String: [String]] = [:]
     }
 
@@ -243,7 +246,7 @@ extension ClusterSimulation {
         var value: Value?
     }
 
-    /// Checks the tables of a daemon, and its answers to people.
+    /// Checks a daemon's internal tables for leaks, and checks that the status it reports to users is correct.
     func inspect(_ index: Int) -> [Violation] {
         guard let life = lives[index], let daemon = life.daemon else { return [] }
         let box = Box<Inspection>()
@@ -274,7 +277,8 @@ extension ClusterSimulation {
             + answerDifferences(index, daemon, inspection)
     }
 
-    /// The statuses of earlier commands, and all records of deleted apps, must have been collected.
+    /// Returns a violation for each record that should have been garbage-collected: rollout statuses of earlier
+    /// commands, and any rollout status or placement of a deleted app.
     private func leakedRecords(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
         amendments(in: daemon.store).compactMap { app, entry in
             if let revision = daemon.store.entry(app, in: Tables.apps), revision.value != nil,
@@ -294,7 +298,7 @@ extension ClusterSimulation {
                 detail: "node \(index): journal of \(id), \(inspection.machines[id].debugDescription)"
             )
         }
-        // Without an image, what is there of an earlier form continues, with its address.
+        // A slot whose image cannot be pulled keeps the container of an earlier revision, and thus its address.
         let kept = inspection.imageless.map(\.description).filter { (hosts[index].attached[$0] ?? nil) != nil }
         for id in Set(inspection.addresses).subtracting(inspection.networked + kept).sorted() {
             found.append(

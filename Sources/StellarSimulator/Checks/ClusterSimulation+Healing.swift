@@ -2,12 +2,14 @@ import StellarAgent
 import StellarCore
 import StellarState
 
-/// Checks the promises of healing.
+/// Checks that the replicas of a failed node are rescheduled.
 extension ClusterSimulation {
-    /// Beyond `lost_after`: caretakers move eight replicas at a time, and each may pull its image for some seconds.
+    /// The time allowed for rescheduling after `lost_after` has expired. The rescheduler moves eight replicas at a
+    /// time, and each may spend several seconds pulling its image.
     private static let healingLimit = Duration.seconds(20)
 
-    /// A node of a cluster at rest loses its power: each of its replicas runs elsewhere in time, and nothing else moves.
+    /// Powers off a node of a converged cluster. Checks that its movable replicas start elsewhere in time, and that no
+    /// other replica moves.
     func checkHealing(of lost: Int) {
         guard let book = lives[(lost + 1) % count]?.daemon?.reconciler.book else { return }
         var before = book.current.apps
@@ -28,7 +30,7 @@ extension ClusterSimulation {
             }
             before = book.current.apps
             for slot in slots where slot.service.lostAfter + Self.healingLimit == .seconds(second) {
-                // During a rollout, the newest form says how long a node may be gone.
+                // Skip apps with a rollout in progress, because the newest revision's `lost_after` applies to them.
                 guard before[slot.id.app]?.rollout == nil, !hosts.contains(where: { $0.running.contains("\(slot.id)") })
                 else { continue }
                 ledger.add(.unhealed, at: time, "\(slot.id) of node \(lost)\(ledger.history(of: slot.id.app))")

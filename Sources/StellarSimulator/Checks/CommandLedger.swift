@@ -3,9 +3,9 @@ import StellarOrchestrator
 import StellarState
 import StellarStore
 
-/// The commands that clients gave, their outcomes, and the invariants that a run violated.
+/// Records the commands that clients sent, their outcomes, and the invariants that the run violated.
 struct CommandLedger {
-    /// A command about one app.
+    /// A command that a client sent for one app.
     struct Command {
         enum Kind {
             case create(App)
@@ -19,10 +19,10 @@ struct CommandLedger {
 
         enum Outcome {
             case pending
-            /// With the version of the record; nil for a command that writes none.
+            /// The command succeeded. The value is the version that it wrote, or nil if it wrote no revision.
             case acknowledged(AppVersion.Write?)
             case failed(Cause)
-            /// The daemon that took it crashed.
+            /// The daemon crashed while it was running the command.
             case unknown
         }
 
@@ -35,12 +35,15 @@ struct CommandLedger {
         var endTime = Int64.max
         /// How its rollout ended, if the client was told.
         var report: RolloutReport?
-        /// The only disk that had its record is gone.
+        /// Whether the command's record was lost with the only disk that held it.
         var isGone = false
-        /// The node that took it has an older disk, on which the command may be under way: it goes on with it.
+        /// Whether the command may run again, because its node was restored from a disk on which it may still be
+        /// pending.
         var mayRepeat = false
 
-        /// Whether its record can be a delete that is newer than any acknowledged one, or the newest of those.
+        /// Whether this command may have left the app deleted.
+        ///
+        /// - Parameter newest: The newest acknowledged version that must survive.
         func mayHaveDeleted(_ newest: AppVersion.Write?) -> Bool {
             guard version == nil || version == newest else { return false }
             switch kind {
@@ -50,12 +53,12 @@ struct CommandLedger {
             }
         }
 
-        /// The version of its record, if it was acknowledged and must be kept.
+        /// The version that the command wrote, or nil if it was not acknowledged or wrote no revision.
         var version: AppVersion.Write? {
             if case .acknowledged(let version) = outcome { version } else { nil }
         }
 
-        /// In words, for failures.
+        /// A summary of the command and its outcome, for failure reports.
         var description: String {
             let what =
                 switch kind {
@@ -78,19 +81,19 @@ struct CommandLedger {
                 "\(Double(time / 1_000_000) / 1000) s, node \(node): \(what) \(end)\(isGone ? ", and its disk is gone" : "")"
         }
 
-        /// Whether a record can be its result.
+        /// Whether this command could have produced the given state of the app. A nil `desired` means deleted.
         func explains(_ desired: DesiredApp?, _ version: AppVersion.Write) -> Bool {
-            // After a rollback it is what an earlier command said.
+            // After a rollback, the spec comes from an earlier command, so the versions need not match.
             let isBack = desired.map { !$0.rollbackReason.isEmpty } ?? false
             if case .acknowledged(let own) = outcome, own != version, !mayRepeat, !isBack {
                 return false
             }
             switch (kind, desired) {
             case (.create(let app), let desired?):
-                // A form that `apps rollback` made has as many replicas as the app had then.
+                // Compare only images, because `apps rollback` keeps the app's current replica counts.
                 if isBack { return desired.app.services.map(\.image) == app.services.map(\.image) }
                 return desired.app.services.map(Shape.init) == app.services.map(Shape.init)
-            // An app of which nothing ran is withdrawn, and the create fails.
+            // A failed create deletes the app again if none of its replicas ever ran.
             case (.create, nil): return self.version == nil
             case (.scale(let service, let replicas), let desired?):
                 return desired.app.service(named: service)?.replicas == replicas
@@ -115,7 +118,7 @@ struct CommandLedger {
         }
     }
 
-    /// What a create says of a service.
+    /// The fields of a service that are compared to match a record with a create command.
     private struct Shape: Equatable {
         var name: String
         var image: String
@@ -167,7 +170,7 @@ struct CommandLedger {
         for violation in found { add(violation.rule, at: violation.time, violation.detail) }
     }
 
-    /// - Returns: its number.
+    /// Records a new command and returns its index.
     mutating func begin(_ command: Command) -> Int {
         commands.append(command)
         return commands.count - 1
@@ -184,9 +187,9 @@ struct CommandLedger {
         for number in commands.indices where commands[number].node == node { end(number, .unknown) }
     }
 
-    /// The disk of a node is gone, or replaced by an older one.
+    /// Records that a node's disk was lost or replaced with an older copy.
     ///
-    /// - Parameter isHeld: whether another disk has this version of an app's record, or a newer one.
+    /// `isHeld` returns whether another disk has the given version of an app's record, or a newer one.
     mutating func lostDisk(of node: Int, isHeld: (_ app: String, _ version: AppVersion.Write) -> Bool) {
         for number in commands.indices where commands[number].node == node { commands[number].mayRepeat = true }
         for number in commands.indices {
@@ -195,7 +198,8 @@ struct CommandLedger {
         }
     }
 
-    /// Whether commands gave each service its image and its number of replicas. A rollback can combine those of two.
+    /// Whether each service's image and replica count were requested by some command. They may come from two different
+    /// commands, because a rollback can combine them.
     func gave(_ app: App) -> Bool {
         let kinds = commands.filter { $0.app == app.name }.map(\.kind)
         let created = kinds.flatMap { kind -> [Shape] in
@@ -209,9 +213,10 @@ struct CommandLedger {
         }
     }
 
-    /// Describes the reported outcomes that an app's final state contradicts, although no later command explains it.
+    /// Describes each outcome that was reported to a user but that the app's final state contradicts, unless a later
+    /// command explains the difference.
     ///
-    /// Outcomes from a node that lost its disk afterwards are left out, because their records may be gone.
+    /// Outcomes from a node that later lost its disk are left out, because their records may be gone.
     func reversals(in desired: DesiredApp, command latest: AppVersion.Write) -> [String] {
         let all = commands.filter { $0.app == desired.app.name }
         var reversed = all.filter {
@@ -219,7 +224,7 @@ struct CommandLedger {
         }
         let moves = all.filter { if case .move = $0.kind { true } else { false } }
         if let move = moves.last, case .move(let id, let node) = move.kind, case .acknowledged = move.outcome {
-            // These may have removed the replica and placed it again.
+            // A concurrent or later command may have removed the replica and placed it again.
             let isExplained = all.contains { other in
                 switch other.kind {
                 case .create, .delete, .rollback, .rollout(.undo): other.endTime >= move.time || other.mayRepeat
@@ -236,7 +241,7 @@ struct CommandLedger {
     var interrupted: Int { commands.count { if case .unknown = $0.outcome { true } else { false } } }
     var gone: Int { commands.count(where: \.isGone) }
     var pending: [Command] { commands.filter { if case .pending = $0.outcome { true } else { false } } }
-    /// What happened to an app, a line for each command.
+    /// Returns the commands for an app and their outcomes, one per line.
     func history(of app: String) -> String {
         commands.filter { $0.app == app }.map { "\n      " + $0.description }.joined()
     }
@@ -249,6 +254,6 @@ extension AppVersion {
 }
 
 extension AppVersion.Write {
-    /// `1770000012345.0 of n1`
+    /// A compact description, such as `1770000012345.0 of n1`.
     var short: String { "\(stamp.milliseconds).\(stamp.counter) of \(origin)" }
 }

@@ -5,12 +5,12 @@ import StellarSimulation
 import StellarState
 import StellarStore
 
-/// Faults that a cluster of daemons goes through while clients give commands.
+/// A period of fault injection during which clients keep sending commands.
 struct DaemonEpisode: Sendable, Hashable, CustomStringConvertible {
     var fault: DaemonFault
-    /// Steps of hosts fail, lie and are slow meanwhile.
+    /// Whether host operations randomly fail, report false failures or run slowly during the episode.
     var hasHostFaults: Bool
-    /// So many nodes are cut off from the others meanwhile.
+    /// The number of nodes that are partitioned from the rest during the episode.
     var cutOff: Int
     var duration: Duration
 
@@ -21,7 +21,7 @@ struct DaemonEpisode: Sendable, Hashable, CustomStringConvertible {
         duration = .seconds(Int64.random(in: 5...40, using: &random))
     }
 
-    /// A split or a kill, or both, about as long as a node needs to be lost.
+    /// Creates a short episode with a partition, a node fault or both. It lasts about as long as `lost_after`.
     init(shortOn nodes: Int, using random: inout SplitMix64) {
         let crash = DaemonFault.crashes([.random(in: 1...1000, using: &random)])
         let pause = DaemonFault.pause(.seconds(Int64.random(in: 1...8, using: &random)))
@@ -48,26 +48,26 @@ struct DaemonEpisode: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// One fault.
+/// The main fault of an episode.
 enum DaemonFault: Sendable, Hashable {
     case none
-    /// Daemons crash, each after so many more jobs of all daemons, and restart.
+    /// Daemons crash and restart. Each value is the number of scheduler jobs to run before one crash.
     case crashes([Int])
-    /// A host restarts with everything on it.
+    /// A host reboots, which kills its daemon and its containers.
     case reboot
-    /// A daemon stops for a time, as by SIGSTOP.
+    /// A daemon is suspended for the given time, as if by SIGSTOP.
     case pause(Duration)
-    /// Processes end by themselves.
+    /// The given number of container processes exit unexpectedly.
     case exits(Int)
-    /// A node comes back with an empty disk.
+    /// A node restarts with an empty disk.
     case lostDisk
-    /// A node comes back with an old copy of its disk.
+    /// A node restarts with an old copy of its disk.
     case oldDisk
-    /// A node comes back when the others have forgotten what was deleted meanwhile.
+    /// A node stays down until the others have purged the tombstones written in its absence, and then restarts.
     case monthsAway
-    /// A node is emptied, and then gets replicas again.
+    /// A node is drained and later uncordoned.
     case drain
-    /// Wall clocks are wrong by so many seconds, each node's at another moment; then they are right again.
+    /// The wall clocks of successive nodes jump by the given numbers of seconds. All are corrected at the end.
     case clocks([Int64])
 
     init(using random: inout SplitMix64) {
@@ -147,7 +147,7 @@ enum DaemonFault: Sendable, Hashable {
         case .monthsAway:
             work(duration / 3)
             cluster.crash(node)
-            // What no other node has is quarantined when it comes back.
+            // Records that only this node has will be quarantined when it returns, so do not expect them to survive.
             cluster.forgetCommands(of: node)
             work(duration / 3)
             cluster.passMonths()
@@ -175,7 +175,7 @@ enum DaemonFault: Sendable, Hashable {
 }
 
 extension ClusterSimulation {
-    /// Commands whose record only this node has need not be kept.
+    /// Tells the ledger that commands whose records exist only on this node are allowed to be lost.
     func forgetCommands(of node: Int) {
         ledger.lostDisk(of: node) { app, version in
             lastDaemons.enumerated().contains { index, daemon in
@@ -185,14 +185,14 @@ extension ClusterSimulation {
         }
     }
 
-    /// Says at some live node whether another one gets replicas.
+    /// Sets a node's scheduling state through the first running daemon. Pass nil to uncordon the node.
     func schedule(_ node: Int, _ schedule: NodeSchedule?) {
         guard let life = up.compactMap({ lives[$0] }).first(where: { $0.daemon != nil }), let daemon = life.daemon
         else { return }
         task(life) { try? await daemon.apps.maintenance.setSchedule(of: self.node(node).id, schedule) }
     }
 
-    /// Ends the process of a container; containerd's event of it can be lost.
+    /// Makes a container's process exit. The exit event is dropped with probability ``HostFaults/lostEvents``.
     func endProcess(_ id: String, on index: Int, status: UInt32) {
         hosts[index].end(id, status)
         let isLost = Double(draw() >> 11) * 0x1p-53 < hosts[index].faults.lostEvents

@@ -1,19 +1,21 @@
 import StellarCore
 import StellarSimulation
 
-/// One run of a cluster of daemons, determined by a seed: the number of nodes, their network, and episodes of faults in
-/// which clients give commands at random nodes. After each episode all faults end, and the invariants must hold
-/// (``ClusterSimulation/converge()``).
+/// A randomized test of a cluster, fully determined by a seed.
+///
+/// The seed chooses the number of nodes, the network conditions, and a series of fault episodes during which clients
+/// send commands to random nodes. After each episode the faults are cleared and the invariants must hold (see
+/// ``ClusterSimulation/converge()``).
 struct DaemonScenario: Sendable {
-    /// What a run is about.
+    /// The kind of workload and faults that a scenario uses.
     enum Focus: Sendable {
         /// Three apps, and a few long episodes with all kinds of faults.
         case everything
-        /// Rollouts, healing and leases of one app: many short episodes of commands, splits and kills.
+        /// One app, and many short episodes of partitions and crashes. Exercises rollouts, rescheduling and leases.
         case rollouts
     }
 
-    /// The episodes of a run about rollouts. They share the start of the cluster, and its last checks.
+    /// The number of episodes in a ``Focus/rollouts`` scenario. They share one cluster startup and one final check.
     static let shortEpisodes = 20
 
     let seed: UInt64
@@ -28,21 +30,21 @@ struct DaemonScenario: Sendable {
         var violations: [CommandLedger.Violation]
         var commands: Int
         var acknowledged: Int
-        /// Commands whose daemon crashed before they ended.
+        /// The number of commands whose daemon crashed before they finished.
         var interrupted: Int
-        /// Acknowledged commands that went with a disk.
+        /// The number of acknowledged commands whose records were lost with a disk.
         var gone: Int
-        /// Jobs of all daemons.
+        /// The total number of scheduler jobs that ran.
         var jobs: Int
-        /// A digest of the run.
+        /// A digest of the run, for checking that a seed is reproducible.
         var trace: UInt64
-        /// Simulated time.
+        /// The simulated time that the run took.
         var duration: Duration
     }
 
     init(seed: UInt64, focus: Focus = .everything) {
         (self.seed, self.focus) = (seed, focus)
-        // Another run than that of gossip or of stores.
+        // Salt the seed so that the random sequence differs from those of the gossip and store simulations.
         var random = SplitMix64(seed: seed ^ 0x4441_454D_4F4E)
         let count = Int.random(in: focus == .everything ? 2...5 : 2...4, using: &random)
         nodes = count
@@ -60,7 +62,7 @@ struct DaemonScenario: Sendable {
         self.random = random
     }
 
-    /// Runs in a thread of its own: nothing else may run the daemons' jobs.
+    /// Runs the scenario on a dedicated thread, so that only the simulation's scheduler runs the daemons' jobs.
     func run() async throws -> Outcome {
         try await ClusterSimulation.inOwnThread { run(in: $0) }
     }
@@ -69,7 +71,7 @@ struct DaemonScenario: Sendable {
         var random = random
         let cluster = ClusterSimulation(seed: random.next(), directory: directory)
         cluster.gossip.network = network
-        // Leases need clocks that go equally fast within a tenth (Docs/Healing.md).
+        // Leases require the nodes' clock rates to be within 10% of each other (Docs/Healing.md).
         var machines = SplitMix64(seed: seed)
         for _ in 0..<nodes { cluster.add(rate: .random(in: 0.96...1.04, using: &machines)) }
         var clients = SimulatedClients(seed: random.next(), focus: focus)
@@ -100,7 +102,7 @@ struct DaemonScenario: Sendable {
 }
 
 extension DaemonScenario: CustomStringConvertible {
-    /// The scenario in words, for failures.
+    /// A summary of the scenario, for failure reports.
     var description: String {
         let steps = episodes.map { "\($0)" }.joined(separator: "; ")
         return "seed \(seed): daemons on \(nodes) nodes, \(Int(network.loss * 100)) % loss; \(steps)"

@@ -4,7 +4,7 @@ import StellarSimulation
 import StellarState
 import StellarStore
 
-/// Clients that give commands about a few apps at random nodes.
+/// Sends random commands for a few apps to random nodes.
 struct SimulatedClients {
     private var random: SplitMix64
     private let focus: DaemonScenario.Focus

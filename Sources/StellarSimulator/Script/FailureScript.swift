@@ -1,6 +1,6 @@
 import StellarCore
 
-/// What a person wants to try: nodes, the apps that run on them, and what happens when (Docs/Simulating.md).
+/// A user-written scenario: the nodes, their apps, and a timed list of failures and commands (Docs/Simulating.md).
 struct FailureScript: Sendable {
     struct Step: Sendable {
         var time: Duration
@@ -8,11 +8,11 @@ struct FailureScript: Sendable {
     }
 
     enum Action: Sendable {
-        /// With the numbers of the nodes.
+        /// Applies a change to the nodes with the given indices.
         case nodes(NodeChange, [Int])
-        /// With the number of the node that takes it; nil is the first one whose daemon runs.
+        /// Sends a command to the node with the given index, or to the first running daemon if the index is nil.
         case command(Command, on: Int?)
-        /// The process of a replica ends.
+        /// Makes a replica's process exit with an error.
         case crash(ContainerID)
     }
 
@@ -21,7 +21,7 @@ struct FailureScript: Sendable {
         case powerOn = "power_on"
         case killDaemon = "kill_daemon"
         case startDaemon = "start_daemon"
-        /// They reach each other, and no other node.
+        /// Partitions the nodes from the rest of the cluster. They can still reach each other.
         case cutOff = "cut_off"
         case reconnect, drain, uncordon
     }
@@ -44,8 +44,8 @@ struct FailureScript: Sendable {
     var duration = Duration.zero
     var nodes: [Node] = []
     var apps: [App] = []
-    /// Their processes end at once.
+    /// Images whose processes exit immediately after they start.
     var failingImages: Set<String> = []
-    /// In the order of their times.
+    /// The steps, sorted by time.
     var steps: [Step] = []
 }

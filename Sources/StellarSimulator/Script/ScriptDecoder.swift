@@ -1,10 +1,11 @@
 import StellarCore
 
-/// Reads a ``FailureScript`` from JSON, and reports all errors at once, as for an app file.
+/// Decodes a ``FailureScript`` from JSON. Like the app file decoder, it reports all errors at once.
 struct ScriptDecoder {
-    /// A simulated hour of a few nodes takes some seconds.
+    /// The maximum duration of a script. Simulating an hour on a few nodes takes several seconds.
     private static let longest = Duration.seconds(6 * 3600)
-    /// Without a duration: time for healing and rollouts after the last step.
+    /// How long to run after the last step if the script sets no duration, so that rescheduling and rollouts can
+    /// finish.
     private static let aftermath = Duration.seconds(120)
     private static let actions =
         FailureScript.NodeChange.allCases.map(\.rawValue) + ["create", "scale", "delete", "crash"]
@@ -13,7 +14,8 @@ struct ScriptDecoder {
     var script = FailureScript()
     let file: (String) -> [UInt8]?
 
-    /// - Parameter file: the content of an app file that the script names.
+    /// Decodes a script. `file` returns the contents of an app file that the script refers to, or nil if it is
+    /// unreadable.
     static func decode(_ bytes: [UInt8], file: @escaping (String) -> [UInt8]?) throws(AppFileErrors) -> FailureScript {
         var decoder = ScriptDecoder(file: file)
         do {
@@ -86,7 +88,7 @@ struct ScriptDecoder {
         script.nodes.append(node)
     }
 
-    /// An app as in its file, or the path of that file.
+    /// Decodes an app that is given either inline or as the path of an app file.
     private mutating func app(_ node: JSONNode, _ path: String) -> App? {
         do {
             guard case .string(let name) = node.value else { return try AppFile.decode(node) }
@@ -144,7 +146,7 @@ struct ScriptDecoder {
         return nil
     }
 
-    /// The nodes with a name or a label.
+    /// Returns the indices of the nodes whose name or one of whose labels equals `text`.
     private mutating func nodes(_ text: String, _ fields: DocumentReader.Fields, _ name: String) -> [Int] {
         let found = script.nodes.indices.filter {
             script.nodes[$0].id == text || script.nodes[$0].labels.list.contains(text)

@@ -3,24 +3,27 @@ import StellarOrchestrator
 import StellarSimulation
 import StellarState
 
-/// Plays a ``FailureScript`` on a ``ClusterSimulation``, and writes down what happens.
+/// Runs a ``FailureScript`` on a ``ClusterSimulation`` and records a ``Timeline``.
 final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulation
-    /// How often it notes what the hosts run.
+    /// How often the running replicas are sampled.
     private static let period = Duration.milliseconds(100)
-    /// Daemons that have just started grant no leases.
+    /// How long the cluster runs before apps are deployed, because newly started daemons do not grant leases.
     private static let warmUp = Duration.seconds(120)
     private static let createLimit = Duration.seconds(600)
 
     private let script: FailureScript
     private let cluster: ClusterSimulation
     private var timeline: Timeline
-    /// The simulated time of the script's 0.
+    /// The simulated time at which the script starts, in nanoseconds.
     private var start: Int64 = 0
     private var poweredOff: Set<Int> = []
-    /// The side of the network that each node is on, whether it has power or not; the others are on side 0.
+    /// The network partition of each node that was cut off, kept across power cycles. All other nodes are in partition
+    /// 0.
     private var sides: [Int: Int] = [:]
 
-    /// - Throws: ``AppError`` where an app cannot run on the nodes to begin with.
+    /// Runs the script and returns its timeline.
+    ///
+    /// - Throws: `AppError` if one of the initial apps cannot be deployed.
     static func play(_ script: FailureScript) async throws -> Timeline {
         try await ClusterSimulation.inOwnThread { directory in Result { try ScriptRun(script, directory).play() } }
             .get()
@@ -69,7 +72,7 @@ final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulati
         for (index, host) in cluster.hosts.enumerated() {
             for id in host.running {
                 guard let service = host.containers[id]?.service, let replica = ContainerID(id) else { continue }
-                // Without the digest that the command added.
+                // Strip the digest that the deploy added.
                 let image = String(service.image.prefix { $0 != "@" })
                 if script.failingImages.isDisjoint(with: [image, service.image]) {
                     running.insert(.init(node: script.nodes[index].id, id: replica, image: image))
@@ -122,7 +125,8 @@ final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulati
         if !poweredOff.contains(index) { cluster.gossip.network.groups[index] = sides[index] }
     }
 
-    /// - Parameter ended: gets why it failed, or nil. It is not called if the daemon ends first.
+    /// Starts a command on a node. `ended` is called with the error, or with nil on success. It is not called if the
+    /// daemon crashes first.
     private func give(_ command: FailureScript.Command, on index: Int, ended: @escaping (Cause?) -> Void) {
         guard let life = cluster.lives[index], let apps = life.daemon?.apps else {
             return ended(Cause(.unavailable, "the daemon does not run"))

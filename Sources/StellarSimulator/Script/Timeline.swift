@@ -1,10 +1,10 @@
 import StellarCore
 
-/// What happened in a simulated cluster: events, and when which replica ran where.
+/// The result of a script: its events, and where and when each replica ran.
 struct Timeline: Sendable {
     struct Event: Sendable {
         var time: Duration
-        /// The node that reports it; nil for a step of the script.
+        /// The node that reported the event, or nil for a step of the script.
         var node: String?
         var text: String
     }
@@ -17,13 +17,13 @@ struct Timeline: Sendable {
         var service: String { "\(id.app).\(id.service)" }
     }
 
-    /// What users of a service would have noticed, from its first replica on.
+    /// Availability statistics for a service, counted from when its first replica ran.
     struct Summary: Sendable, Hashable {
         var fewest = Int.max
         var last = 0
-        /// How long no replica ran.
+        /// The total time during which no replica was running.
         var down = Duration.zero
-        /// How long some replica ran on two nodes.
+        /// The total time during which the same replica was running on more than one node.
         var twice = Duration.zero
     }
 
@@ -31,7 +31,7 @@ struct Timeline: Sendable {
     let duration: Duration
     private(set) var events: [Event] = []
     private(set) var runs: [Process: [Range<Duration>]] = [:]
-    /// By `app.service`.
+    /// The summary of each service, keyed by `app.service`.
     private(set) var summaries: [String: Summary] = [:]
     private var observed: (running: Set<Process>, time: Duration) = ([], .zero)
 
@@ -41,7 +41,7 @@ struct Timeline: Sendable {
         events.append(Event(time: time, node: node, text: text))
     }
 
-    /// Notes all processes that run at a time.
+    /// Records a sample of all processes that are running at `time`.
     mutating func observe(_ running: Set<Process>, at time: Duration) {
         for process in running {
             let start = observed.running.contains(process) ? runs[process]?.popLast()?.lowerBound : nil
@@ -61,7 +61,7 @@ struct Timeline: Sendable {
 }
 
 extension Timeline {
-    /// Two tables: the events, and the services.
+    /// The timeline as two text tables: the events, and a summary of each service.
     var text: String {
         let events = events.map { [Self.seconds($0.time), $0.node ?? ">>>", $0.text] }
         let services = summaries.sorted { $0.key < $1.key }.map { name, summary in

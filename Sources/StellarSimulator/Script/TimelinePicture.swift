@@ -1,10 +1,11 @@
 import StellarCore
 
-/// A ``Timeline`` as SVG: a row for each replica on each node, a colour for each image, a line for each step of the script.
+/// Renders a ``Timeline`` as SVG, with a row for each replica on each node, a colour for each image, and a vertical
+/// line for each step of the script.
 struct TimelinePicture {
-    /// They differ for colour-blind readers, too (Okabe and Ito 2002).
+    /// A palette that colour-blind readers can tell apart (Okabe and Ito 2002).
     private static let colours = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00"]
-    /// In pixels.
+    /// Layout dimensions, in pixels.
     private static let (left, width, right, rowHeight) = (260, 720, 40, 18)
     private static let ticks = 6
 
