@@ -28,7 +28,7 @@ struct ClusterAdmission: Verb {
 
     func validate() throws { _ = try length }
 
-    /// nil: nothing changes.
+    /// How long to open the window for: zero to close it, or nil to leave it unchanged.
     private var length: Duration? {
         get throws {
             switch (change, duration) {

@@ -15,7 +15,7 @@ struct ClusterRemove: Verb {
             """
     )
 
-    /// The node is dead for the others when it does not respond to pings, after 25 seconds at most in a small cluster.
+    /// How long to wait for the removed node to be declared dead. This takes at most 25 seconds in a small cluster.
     private static let limit = Duration.seconds(90)
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -34,7 +34,7 @@ struct ClusterRemove: Verb {
                 } catch let error as RPCError where error.code == .notFound {
                     return
                 } catch let error as RPCError where error.code == .failedPrecondition && ContinuousClock.now < end {
-                    // It still counts as alive.
+                    // The node has not been declared dead yet, so retry.
                     try await Task.sleep(for: .seconds(1))
                 }
             }

@@ -51,10 +51,10 @@ struct ClusterTokenCreate: Verb {
     }
 }
 
-/// The value of `--ttl`; nil without one.
+/// Parses the value of `--ttl`. Returns nil if the option was not given.
 func lifetime(_ text: String?) throws -> Duration? {
     guard let text else { return nil }
-    // Days are no unit of Go's durations, and people think in them here.
+    // Go's duration syntax has no unit for days, but lifetimes are often given in days.
     let days = text.hasSuffix("d") ? Int64(text.dropLast()) : nil
     let lifetime = days.flatMap { $0 < 100_000 ? Duration.seconds($0 * 86_400) : nil } ?? GoDuration.parse(text)
     guard let lifetime, lifetime >= .seconds(1) else {
@@ -93,7 +93,7 @@ struct ClusterTokenList: Verb {
     }
 }
 
-/// `in 3 days`
+/// Formats an expiry time as `in 3 days` or `expired`. Both arguments are seconds since 1970.
 func expiry(_ seconds: Int64, now: Int64) -> String {
     seconds > now ? "in \(RelativeTime.format(.seconds(seconds - now)))" : "expired"
 }

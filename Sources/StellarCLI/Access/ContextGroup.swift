@@ -14,7 +14,7 @@ struct ContextGroup: AsyncParsableCommand {
 }
 
 extension ParsableCommand {
-    /// On a node, its own daemon comes first.
+    /// Prints the selected context, and warns if a local daemon takes precedence over it.
     fileprivate static func report(_ name: String) {
         Console.current.print("using \(name)")
         guard StellarEndpoint.socket != nil else { return }

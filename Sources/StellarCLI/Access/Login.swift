@@ -43,7 +43,7 @@ struct Login: Verb {
         }
     }
 
-    /// Sends a token to a node that proves to be of its cluster, and returns the login file.
+    /// Exchanges a token for a login file. The token is sent only after the node's CA has been checked against it.
     private func redeem(_ token: JoinToken) async throws -> [UInt8] {
         guard let node = try globals.addr.map({ try StellarEndpoint($0) }), case .tcp = node.address else {
             throw Failure("a token needs the address of a node: sctl login --addr HOST TOKEN")
@@ -57,7 +57,7 @@ struct Login: Verb {
         defer { unlink(path) }
         let verified = node.with(.init(trustRoots: .file(path), serverURI: AccessIdentity.scheme))
         var login = try await withClient(verified) { try await $0.access.login(token: token.text) }
-        // Behind NAT, the node does not know this address.
+        // Put the address that we used first. A node behind NAT does not know its external address.
         login.addresses = ["\(node.address)"] + login.addresses.filter { $0 != "\(node.address)" }
         return Array(LoginFile.text(login).utf8)
     }

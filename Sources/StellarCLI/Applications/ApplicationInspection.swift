@@ -2,13 +2,15 @@ import StellarAPI
 import StellarCore
 import SwiftProtobuf
 
-/// The text of `apps inspect`: a block per service in the form of the original's README, then what is ours: the rest of
-/// the labels, the endpoints and the replicas.
+/// Formats the output of `apps inspect`.
+///
+/// Each service's block starts in the format of the original Go implementation, followed by our additions, such as
+/// URLs, settings and replicas.
 struct ApplicationInspection {
     let app: ApplicationApp
     private let proxy: ProxyStatusResponse?
 
-    /// - Parameter proxy: has the ports for URLs; without it they are the usual ones.
+    /// `proxy` supplies the ports for endpoint URLs. If it is nil, the default ports are assumed.
     init(_ app: ApplicationApp, proxy: ProxyStatusResponse? = nil) {
         (self.app, self.proxy) = (app, proxy)
     }
@@ -24,12 +26,12 @@ struct ApplicationInspection {
             lines += block.lines
             lines.append("")
         }
-        // The original's lines come first, for programs that read them.
+        // Print app labels last, so that scripts written for the original Stellar's output keep working.
         if !app.labels.isEmpty { lines += ["Labels:"] + app.labels.map { "  \($0)" } + [""] }
         return lines.map(\.singleLine).joined(separator: "\n") + "\n"
     }
 
-    /// The containers of each service, services by name and replicas in order.
+    /// The app's containers grouped by service, sorted by service name and then by replica number.
     private var services: [ServiceBlock] {
         var names: [String] = []
         var containers: [String: [RuntimeService]] = [:]
@@ -45,7 +47,7 @@ struct ApplicationInspection {
     }
 }
 
-/// A container id cut into its service and its number; an id in another form is a service by itself.
+/// A container ID split into service name and replica number, for sorting. An ID without a number counts as replica 0.
 struct ReplicaName: Comparable {
     let service: String
     let number: UInt32
@@ -67,7 +69,7 @@ struct ReplicaName: Comparable {
 
 private struct ServiceBlock {
     let name: String
-    /// At least one; they are alike but for their place.
+    /// The service's replicas; never empty. The spec is taken from the first one.
     let replicas: [RuntimeService]
     let proxy: ProxyStatusResponse?
 
@@ -96,7 +98,7 @@ private struct ServiceBlock {
         return lines + (service.map(Self.settings) ?? []) + replicaLines
     }
 
-    /// What the app file says beyond that; nothing for what it leaves out.
+    /// Formats a service's mounts, volumes, environment and limits, omitting empty sections.
     private static func settings(_ service: Service) -> [String] {
         func block(_ title: String, _ lines: [String]) -> [String] {
             lines.isEmpty ? [] : ["  \(title):"] + lines.map { "    - \($0)" }
@@ -115,7 +117,7 @@ private struct ServiceBlock {
             + block("Limits", limits)
     }
 
-    /// A variable whose name says that its value is a secret is shown without it; `-o json` has it.
+    /// Hides the value of an environment variable whose name suggests a secret. `-o json` still shows it.
     private static func masked(_ variable: String) -> String {
         let name = variable.prefix { $0 != "=" }
         let isSecret = ["PASS", "SECRET", "TOKEN", "KEY", "CREDENTIAL"].contains { name.uppercased().contains($0) }
@@ -131,7 +133,7 @@ private struct ServiceBlock {
         ]
     }
 
-    /// Node, address and state. An original daemon reports only the node.
+    /// The node, address and status of each replica. Empty for the original Go daemon, which reports no status.
     private var replicaLines: [String] {
         guard replicas.contains(where: \.hasStatus) else { return [] }
         var lines = ["  Replicas:"]
@@ -164,7 +166,8 @@ private struct ServiceBlock {
     }
 }
 
-/// The labels of the original's README first and in its order, then all others.
+/// Sorts labels as the original Stellar's README shows them: three well-known labels first, then the rest
+/// alphabetically.
 private enum LabelOrder {
     private static let first = ["containerd.io/restart.status", "stellar.io/application", "stellar.io/network"]
 

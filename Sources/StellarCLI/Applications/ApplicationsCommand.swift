@@ -3,18 +3,19 @@ import StellarAPI
 import StellarCore
 import StellarRPC
 
-/// What the commands that change apps have in common.
+/// The `--dry-run` flag, shared by the commands that change apps.
 struct DryRunOption: ParsableArguments {
     @Flag(name: .long, help: "Print what would be created, replaced and removed, and on which node. Changes nothing.")
     var dryRun = false
 }
 
 extension Verb {
-    /// Runs a command that reports progress, and shows it. Where a service does not run, what it said last is printed,
-    /// too.
+    /// Runs a streaming command and displays its progress. If a replica fails, also prints its last log lines.
     ///
-    /// - Parameter app: Where it does not exist afterwards, the failure says so, and has a code of its own.
-    /// - Returns: all that was reported.
+    /// Pass `app` if the command creates an app. If that app does not exist after a failure, the error says that
+    /// nothing was created, and the exit code comes from the RPC error instead of being ``SctlExit/notRunning``.
+    ///
+    /// - Returns: The final state of the progress display.
     @discardableResult
     func follow(
         _ mode: ProgressReporter.Mode,
@@ -60,7 +61,7 @@ extension Verb {
     }
 }
 
-/// The table of `--dry-run`.
+/// Formats the output of `--dry-run`.
 enum PlanTable {
     static func text(_ steps: [ApplicationPlanStep]) -> String {
         var table = Table("SLOT", "NODE", "ACTION", "NOTE")
@@ -72,7 +73,7 @@ enum PlanTable {
 }
 
 extension Console {
-    /// What a command leaves to be done later, or could not do.
+    /// Prints a progress update's message, if any, to stderr. Such messages describe deferred or failed work.
     func noteWaiting(_ progress: ApplicationCreateProgress) {
         guard !progress.message.isEmpty else { return }
         note((progress.slot.isEmpty ? progress.message : "\(progress.slot): \(progress.message)").singleLine)

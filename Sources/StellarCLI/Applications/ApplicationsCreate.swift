@@ -37,7 +37,7 @@ struct ApplicationsCreate: Verb {
     }
 
     func run() async throws {
-        // All are right before the first is created.
+        // Validate all files before deploying any of them.
         let requests = try file.map { try AppFileInput(path: $0, console: console).request() }
         for request in requests { try await create(request) }
     }
@@ -48,13 +48,13 @@ struct ApplicationsCreate: Verb {
             do {
                 try await client.application.create(request, progress: report)
             } catch let error as RPCError where error.code == .unimplemented {
-                // The original's daemon reports no progress, and does not read specs.
+                // The original Go daemon has no streaming create, and understands only its own request format.
                 try await client.application.create(ApplicationCreateRequest(inOriginalFormat: App(request: request)))
             }
         }
         try await wait(waiting)
         try await reportApp(request.name)
-        // What ends after its first moments is started again, with growing delays; nobody waits for that here.
+        // A replica can still crash after the deploy has returned, so tell the user how to check.
         if progress.progress != .none, !reported.slots.isEmpty {
             console.note("whether it keeps running: sctl why \(request.name)")
         }
@@ -63,13 +63,15 @@ struct ApplicationsCreate: Verb {
 
 /// Reads and checks an app file.
 struct AppFileInput {
-    /// Far beyond any app; a device or a mistaken path must not fill the memory.
+    /// The maximum size of an app file. It keeps a wrong path, such as a device, from exhausting memory.
     static let maximumBytes = 16 << 20
 
     let path: String
     let console: Console
 
-    /// - Throws: `Failure` with one message per fault of the file.
+    /// Reads the file and converts it to a create request.
+    ///
+    /// - Throws: `Failure` with one message for each error in the file.
     func request() throws -> ApplicationCreateRequest {
         let name = path == "-" ? "stdin" : path
         let bytes: [UInt8]

@@ -37,7 +37,7 @@ struct ApplicationsDelete: Verb {
             do {
                 try await client.application.delete(name, progress: report)
             } catch let error as RPCError where error.code == .unimplemented {
-                // An original daemon.
+                // The original Go daemon has no streaming delete.
                 try await client.application.delete(name)
             }
         }

@@ -14,7 +14,7 @@ struct ApplicationsGroup: AsyncParsableCommand {
     )
 }
 
-/// The name of an app, or of one of its services or replicas.
+/// Validates an argument that names an app, a service or a replica.
 enum ApplicationName {
     static func required(_ name: String?) throws -> String {
         guard let name, !name.isEmpty else { throw ValidationError("you must specify an application name") }

@@ -26,7 +26,7 @@ struct ApplicationsHistory: Verb {
         }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats the revision table. `now` is in seconds since 1970.
     static func table(_ versions: [ApplicationVersion], now: Int64) -> String {
         var table = Table("VERSION", "AGE", "NODE", "COMMAND", "CHANGES")
         for version in versions {

@@ -21,10 +21,10 @@ struct ApplicationsList: Verb {
         }
     }
 
-    /// SERVICES counts containers, as in the original. An app is `running` when all of its containers do; a daemon that
-    /// reports no status leaves that column empty. LAST SEEN is when all its nodes were last known to be alive.
+    /// Formats the app table. `now` is in seconds since 1970.
     ///
-    /// - Parameter now: seconds since 1970.
+    /// SERVICES counts containers, as in the original Stellar. STATUS is `running` if all containers are running, and
+    /// empty if the daemon reports no status. LAST SEEN is the oldest last-seen time among the app's nodes.
     static func table(_ apps: [ApplicationApp], now: Int64) -> String {
         var table = Table("NAME", "SERVICES", "STATUS", "LAST SEEN")
         for app in apps.sorted(by: { $0.name < $1.name }) {

@@ -33,7 +33,7 @@ struct ApplicationsRestart: Verb {
             do {
                 try await client.application.restart(name, progress: report)
             } catch let error as RPCError where error.code == .unimplemented {
-                // An original daemon.
+                // The original Go daemon has no streaming restart.
                 try await client.application.restart(name)
             }
         }

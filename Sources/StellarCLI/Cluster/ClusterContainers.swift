@@ -36,7 +36,7 @@ struct ClusterContainers: Verb {
     }
 }
 
-/// Which containers to list.
+/// The `--filter` option of the commands that list containers.
 struct ContainerFilter: ParsableArguments {
     @Option(
         name: .long,
@@ -49,7 +49,7 @@ struct ContainerFilter: ParsableArguments {
 }
 
 extension Console {
-    /// Names the nodes whose share is missing from the result.
+    /// Warns on stderr about each node whose results are missing.
     func noteMissing(_ nodes: [ClusterNode]) {
         for node in nodes.sorted(by: { $0.id < $1.id }) {
             note("without those of \(node.id) (\(node.statusText)): \(node.reason)".singleLine)
@@ -58,7 +58,8 @@ extension Console {
 }
 
 extension RuntimeContainer.Task {
-    /// `running (pid 4711)`, `stopped (exit code 1)`; an original daemon reports the pid alone.
+    /// The task's status, such as `running (pid 4711)` or `stopped (exit code 1)`. The original Go daemon reports only
+    /// a PID.
     var text: String {
         switch status {
         case "": pid == 0 ? "" : "running (pid \(pid))"

@@ -69,7 +69,7 @@ struct ClusterForget: Verb {
                 do {
                     forgotten.append((node, try await client.cluster.forget(node)))
                 } catch let error as RPCError where error.code == .notFound && moveApps {
-                    // An earlier attempt came so far.
+                    // An earlier run already forgot the node, but its apps may still need moving.
                     forgotten.append((node, []))
                 } catch let error as RPCError where self.node == nil {
                     failures.append("\(node): \(error.message)")
@@ -91,7 +91,7 @@ struct ClusterForget: Verb {
         for (node, outcomes) in forgotten { try outcomes.failUnlessAll("\(node) is forgotten") }
     }
 
-    /// Creates each app again that has replicas on these nodes. One that cannot be placed holds up no other.
+    /// Redeploys each app that has replicas on the given nodes. If one app fails, the others are still moved.
     private func move(_ nodes: Set<String>) async throws {
         let console = console
         let failures = try await withClient(limit: nil) { client in

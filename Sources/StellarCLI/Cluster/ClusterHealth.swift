@@ -13,7 +13,7 @@ struct ClusterHealth: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        // A table has no room for the peers that each node sees.
+        // The table does not show each node's peers, so do not request them.
         let detail: ClusterHealthRequest.Detail = globals.output == .table ? .problems : .all
         let nodes = try await withClient { try await $0.cluster.health(detail) }.byID
         switch globals.output {
@@ -28,7 +28,7 @@ struct ClusterHealth: Verb {
         guard unwell.isEmpty else { throw Failure(unwell.joined(separator: ", "), status: .unavailable) }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats the health table. `now` is in seconds since 1970.
     static func table(_ nodes: [ClusterNodeHealth], now: Int64) -> String {
         var table = Table("NAME", "STATUS", "UPTIME", "MEMORY (USED)", "LAST SEEN")
         for node in nodes {
@@ -43,7 +43,7 @@ struct ClusterHealth: Verb {
         return table.text
     }
 
-    /// What is wrong with the nodes, in words.
+    /// Returns a message for each problem of each node.
     static func unwell(_ nodes: [ClusterNodeHealth]) -> [String] {
         nodes.flatMap { node in
             var problems: [String] = []

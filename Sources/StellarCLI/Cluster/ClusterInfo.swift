@@ -13,7 +13,7 @@ struct ClusterInfo: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        // Text has no room for the peers that each node sees, nor for its problems.
+        // The text output shows neither peers nor problems, so do not request them.
         let detail: ClusterHealthRequest.Detail = globals.output == .table ? .host : .all
         let nodes = try await withClient { try await $0.cluster.health(detail) }.byID
         switch globals.output {
@@ -22,9 +22,9 @@ struct ClusterInfo: Verb {
         }
     }
 
-    /// Blocks in the form of the original; its spaces and tabs are kept.
+    /// Formats the summary exactly as the original Stellar does, including its mix of spaces and tabs.
     ///
-    /// - Parameter now: seconds since 1970.
+    /// `now` is in seconds since 1970.
     static func text(_ nodes: [ClusterNodeHealth], now: Int64) -> String {
         var lines = [
             "CPUs:\t\t\(total(nodes, \.cpus))",
@@ -60,7 +60,7 @@ struct ClusterInfo: Verb {
         }
     }
 
-    /// A sum that a node's nonsense cannot overflow.
+    /// Sums a value over all nodes. Saturates instead of trapping if a node reports an absurd number.
     private static func total(_ nodes: [ClusterNodeHealth], _ value: (HealthNodeHealth) -> Int64) -> Int64 {
         nodes.reduce(0) { sum, node in
             let (result, overflow) = sum.addingReportingOverflow(max(0, value(node.health)))

@@ -14,7 +14,7 @@ struct ClusterNodes: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        // Text has no room for the peers that each node sees, nor for its problems.
+        // The table shows neither peers nor problems, so do not request them.
         let detail: ClusterHealthRequest.Detail = globals.output == .table ? .host : .all
         let nodes = try await withClient { try await $0.cluster.health(detail) }.byID
         switch globals.output {
@@ -26,7 +26,7 @@ struct ClusterNodes: Verb {
         }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats the node table. `now` is in seconds since 1970.
     static func table(_ nodes: [ClusterNodeHealth], now: Int64) -> String {
         var table = Table("NAME", "ADDR", "OS", "UPTIME", "CPUS", "MEMORY (USED)", "STATUS", "LAST SEEN")
         for node in nodes {
@@ -53,17 +53,17 @@ extension [ClusterNodeHealth] {
 }
 
 extension ClusterNode {
-    /// A daemon that reports no status lists only nodes that responded.
+    /// The node's status. Defaults to `alive`, because a daemon that reports no status lists only nodes that responded.
     var statusText: String { status.isEmpty ? "alive" : status }
 
-    /// Two machines with one name are one row, which must not look as if all were well.
+    /// The node's status and scheduling state, plus a warning if another machine uses the same name.
     var statusAndConflict: String {
         [status, scheduling, conflict.isEmpty ? "" : "name also at \(conflict)"].filter { !$0.isEmpty }.joined(
             separator: ", "
         )
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats when the node was last seen. `now` is in seconds since 1970.
     func lastSeen(now: Int64) -> String {
         guard hasLastSeen else { return "" }
         return nodeStatus == .alive ? "now" : lastSeen.lastSeen(now: now)
@@ -71,7 +71,7 @@ extension ClusterNode {
 }
 
 extension HealthNodeHealth {
-    /// Empty for a node that did not answer.
+    /// The OS name and version, or an empty string if the node did not respond.
     var operatingSystem: String { osName.isEmpty ? "" : "\(osName) (\(osVersion))" }
 
     func uptime(now: Int64) -> String {
@@ -79,7 +79,7 @@ extension HealthNodeHealth {
         return startedAt.age(now: now)
     }
 
-    /// Used of total; empty for a node that did not answer.
+    /// Memory as `used / total`, or an empty string if the node did not respond.
     var memory: String {
         guard memoryTotal != 0 else { return "" }
         return "\(HumanSize.format(UInt64(max(0, memoryUsed)))) / \(HumanSize.format(UInt64(max(0, memoryTotal))))"

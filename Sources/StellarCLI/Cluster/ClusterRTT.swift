@@ -25,7 +25,7 @@ struct ClusterRTT: Verb {
         for row in rows where !row.error.isEmpty { console.note("\(row.node): \(row.error)".singleLine) }
     }
 
-    /// A row and a column for each node.
+    /// Formats the round-trip times as a matrix, with a row and a column for each node.
     static func table(_ rows: [ClusterRoundTripRow]) -> String {
         let names = Set(rows.map(\.node) + rows.flatMap { $0.roundTrips.map(\.node) }).sorted()
         var table = Table(["FROM \\ TO"] + names, minimumWidth: 0)
@@ -40,7 +40,7 @@ struct ClusterRTT: Verb {
         return table.text
     }
 
-    /// `412µs`, `1.234ms`: no cell needs nanoseconds.
+    /// Formats a round-trip time with microsecond precision, such as `412µs` or `1.234ms`.
     private static func text(_ measured: ClusterRoundTrip) -> String {
         let microseconds = Int64(measured.roundTrip.nanos / 1000)
         let (seconds, overflow) = measured.roundTrip.seconds.multipliedReportingOverflow(by: 1_000_000)

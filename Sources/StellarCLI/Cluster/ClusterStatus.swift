@@ -25,7 +25,7 @@ struct ClusterStatus: Verb {
         for line in Self.notes(nodes) { console.note(line.singleLine) }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats the store status table. `now` is in seconds since 1970.
     static func table(_ nodes: [ClusterNodeStatus], now: Int64) -> String {
         var table = Table("NAME", "STATUS", "STATE", "ENTRIES", "QUARANTINED", "LAST SEEN")
         for node in nodes {
@@ -41,20 +41,21 @@ struct ClusterStatus: Verb {
         return table.text
     }
 
-    /// `converged`, `behind node-2 (4s)`: so much later than what it has is the last that it lacks.
+    /// Formats a node's sync state, such as `converged` or `behind node-2 (4s)`. The duration is the gap between
+    /// node-2's newest write and the newest one that this node has received from it.
     static func state(_ node: ClusterNodeStatus) -> String {
         guard node.hasStore else { return "unknown" }
         guard !node.behind.isEmpty else { return "converged" }
         return "behind "
             + node.behind.map { lag in
                 guard lag.hasHas else { return "\(lag.origin) (all of it)" }
-                // Whatever a daemon says, it does not end sctl.
+                // The timestamps come from the daemon, so do not trap on overflow.
                 let (seconds, isNonsense) = lag.newest.seconds.subtractingReportingOverflow(lag.has.seconds)
                 return "\(lag.origin) (\(isNonsense ? 1 : max(seconds, 1))s)"
             }.joined(separator: ", ")
     }
 
-    /// What deserves a line of its own.
+    /// Returns the warnings to print below the table.
     static func notes(_ nodes: [ClusterNodeStatus]) -> [String] {
         nodes.flatMap { node in
             var notes: [String] = []

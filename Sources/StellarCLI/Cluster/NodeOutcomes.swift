@@ -1,17 +1,17 @@
 import StellarAPI
 
 extension [ClusterNodeOutcome] {
-    /// The nodes that did what was requested.
+    /// The names of the nodes on which the operation succeeded.
     var done: [String] { filter(\.error.isEmpty).map(\.node).sorted() }
 
-    /// The errors of the other nodes, a line each.
+    /// An error message for each node on which the operation failed.
     var complaints: [String] {
         filter { !$0.error.isEmpty }.sorted { $0.node < $1.node }.map { "\($0.node): \($0.error)" }
     }
 
-    /// Ends the command with what the others said: to have reached only some must not look like success.
+    /// Throws unless the operation succeeded on every node, so that partial success is not mistaken for success.
     ///
-    /// - Parameter what: What is now true of some nodes and not of others.
+    /// - Parameter what: The start of the summary, which continues with "on 2 of 3 nodes only".
     func failUnlessAll(_ what: String) throws(Failure) {
         let complaints = complaints
         guard !complaints.isEmpty else { return }
@@ -21,6 +21,6 @@ extension [ClusterNodeOutcome] {
 }
 
 extension Int {
-    /// `1 node`, `3 nodes`.
+    /// The number as a count of nodes, such as `1 node` or `3 nodes`.
     var nodes: String { self == 1 ? "1 node" : "\(self) nodes" }
 }

@@ -1,20 +1,22 @@
 import ArgumentParser
 
-/// Finds which command the arguments name, before they are parsed: ArgumentParser knows `help` at the root alone, calls an
-/// unknown command an unexpected argument, and reads every command above the one that is meant.
+/// Finds the subcommand that the arguments name, before ArgumentParser sees them.
+///
+/// This works around three limitations of ArgumentParser: it supports `help` only at the root, it reports an unknown
+/// command as an unexpected argument, and it spends time parsing every parent of the command.
 enum CommandTopics {
     enum Finding: Equatable {
-        /// To be parsed by the command at that path, empty for the root, whose words are no longer among the arguments.
+        /// Run the command at `path` (empty for the root). `arguments` no longer includes the command's path.
         case parse(path: [String], arguments: [String])
-        /// The command path whose help is wanted; empty is the root.
+        /// Show help for the command at this path (empty for the root).
         case help([String])
-        /// The word that is no command, and the group in which it was looked for.
+        /// An unknown command, and the path of the group that was searched for it.
         case unknown(String, in: [String])
     }
 
-    /// Global options that take the next argument, so that it is not mistaken for a command.
+    /// Global options that take a value. The value must not be mistaken for a command.
     private static let valued: Set<String> = ["--addr", "--context", "--cert", "--key", "--ca", "--output"]
-    /// Their short forms, which may stand behind flags: `-Da`.
+    /// The short forms of those options. They can come last in a group of flags, as in `-Da`.
     private static let valuedLetters: Set<Character> = ["a", "c", "k", "o"]
 
     static func find(_ arguments: [String], root: any ParsableCommand.Type = Sctl.self) -> Finding {
@@ -49,8 +51,9 @@ enum CommandTopics {
         path.reduce(root) { child(of: $0, named: $1) ?? $0 }
     }
 
-    /// The command that someone likely meant, with the words before it. Of a group, only its own commands: one of another group
-    /// with the same word is about other things.
+    /// Returns the full path of the command that is spelled most like `word`, or nil if none is close.
+    ///
+    /// Only commands under `group` are considered, because a command of the same name in another group is unrelated.
     static func similar(
         to word: String,
         in group: [String] = [],
@@ -59,7 +62,7 @@ enum CommandTopics {
         func all(_ command: any ParsableCommand.Type, _ path: [String]) -> [[String]] {
             command.configuration.subcommands.flatMap { [path + [name(of: $0)]] + all($0, path + [name(of: $0)]) }
         }
-        // Of two that are alike, the shorter path: most people leave out a group.
+        // Break ties in favour of the shorter path.
         let found = all(Self.command(at: group, root: root), group).map { path in
             (path: path, distance: distance(Array(path[path.count - 1]), Array(word)))
         }
@@ -67,7 +70,7 @@ enum CommandTopics {
         return best.flatMap { $0.distance <= min(2, word.count / 3) ? $0.path.joined(separator: " ") : nil }
     }
 
-    /// The number of letters to insert, remove or replace (Levenshtein); letters in a wrong order are one mistake.
+    /// Returns the Levenshtein distance, except that any reordering of the same letters counts as one edit.
     private static func distance(_ one: [Character], _ other: [Character]) -> Int {
         if one != other, one.sorted() == other.sorted() { return 1 }
         var row = Array(0...other.count)

@@ -1,7 +1,7 @@
 import StellarAPI
 import StellarPlatform
 
-/// Where a command writes to and reads from. Tests put their own in its place.
+/// A command's standard input, output and error. Tests substitute their own.
 struct Console: Sendable {
     /// The console of the running command.
     @TaskLocal static var current = Console.standard
@@ -10,25 +10,25 @@ struct Console: Sendable {
     var writeOut: @Sendable (String) -> Void
     /// Writes to stderr.
     var writeError: @Sendable (String) -> Void
-    /// Reads stdin to its end, at most so many bytes and one more.
+    /// Reads stdin to its end, but at most `limit + 1` bytes, so that oversized input can be detected.
     var readIn: @Sendable (_ limit: Int) throws -> [UInt8]
-    /// The size of the terminal behind stderr; nil where there is none.
+    /// Returns the terminal's size, or nil if stderr is not a terminal.
     var terminalSize: @Sendable () -> TerminalSize?
 
-    /// The process's own.
+    /// The console that uses the process's real standard streams.
     static let standard: Console = Console(
         writeOut: { writeResult(Array($0.utf8)) },
-        // There is no reader left.
+        // Ignore errors, because there is nowhere left to report them.
         writeError: { _ = try? FileBytes.write(Array($0.utf8), to: STDERR_FILENO) },
         readIn: { try FileBytes.readAll(STDIN_FILENO, limit: $0) },
         terminalSize: { TerminalSize.of(STDERR_FILENO) },
         writeBytes: { bytes in
-            // A stream ends with its reader.
+            // Stop streaming once the reader has closed the pipe.
             if !writeResult(bytes) { exit(SctlExit.ok.rawValue) }
         }
     )
 
-    /// - Returns: whether there is still a reader.
+    /// Writes to stdout. Returns false if the reader has closed the pipe, and exits on any other error.
     @discardableResult
     private static func writeResult(_ bytes: [UInt8]) -> Bool {
         do {
@@ -41,7 +41,7 @@ struct Console: Sendable {
         }
     }
 
-    /// Writes bytes to stdout, of which some may be no text; nil writes them as text.
+    /// Writes raw bytes to stdout. If nil, ``write(_:)`` decodes them as UTF-8 and calls ``writeOut``.
     var writeBytes: (@Sendable ([UInt8]) -> Void)?
 
     /// Asks a yes-or-no question on stderr and reads the answer from stdin. Anything but yes is no.
@@ -53,10 +53,10 @@ struct Console: Sendable {
     /// Whether a user can see a question and answer it.
     var isInteractive: Bool { isatty(STDIN_FILENO) == 1 && terminalSize() != nil }
 
-    /// Writes a record, which is JSON, in another form (`--output yaml`); nil leaves it as it is.
+    /// Converts a JSON record to the format chosen with `--output`, such as YAML. If nil, records stay JSON.
     var recordText: (@Sendable (String) -> String)?
 
-    /// Records of a stream in JSON, one on each line.
+    /// Writes newline-delimited JSON records to stdout in the chosen output format.
     func writeRecords(_ lines: [UInt8]) {
         guard let recordText else { return write(lines) }
         for line in lines.split(separator: UInt8(ascii: "\n")) {
@@ -64,30 +64,30 @@ struct Console: Sendable {
         }
     }
 
-    /// A part of the result, as it is.
+    /// Writes bytes to stdout unchanged.
     func write(_ bytes: [UInt8]) {
         guard !bytes.isEmpty else { return }
         if let writeBytes { writeBytes(bytes) } else { writeOut(String(decoding: bytes, as: UTF8.self)) }
     }
 
-    /// One line of the result.
+    /// Writes a line to stdout.
     func print(_ line: String) { writeOut(line + "\n") }
 
-    /// One line beside it.
+    /// Writes a line to stderr.
     func note(_ line: String) { writeError(line + "\n") }
 
     func fatal(_ message: String) { note(LogLine.fatal(message, terminal: terminalSize() != nil)) }
 }
 
-/// In characters.
+/// The size of a terminal, in characters.
 struct TerminalSize: Sendable, Equatable {
     var columns: Int
     var rows: Int
 
-    /// - Returns: nil where the descriptor is no terminal that can be drawn on.
+    /// Returns the size of the terminal at `descriptor`, or nil if it is not a terminal that supports cursor movement.
     static func of(_ descriptor: Int32) -> TerminalSize? {
         guard isatty(descriptor) == 1 else { return nil }
-        // An editor's shell window, for one.
+        // Dumb terminals, such as an editor's shell window, cannot handle escape sequences.
         guard getenv("TERM").map({ String(cString: $0) != "dumb" }) ?? false else { return nil }
         var size = winsize()
         // A terminal that does not report its size is treated as a VT100.

@@ -1,12 +1,12 @@
 import StellarAPI
 import StellarRPC
 
-/// Why a command did not do its work: what stderr says, and the exit code.
+/// A command's error: the messages for stderr and the exit code.
 struct Failure: Error, Equatable, JSONMessage {
-    /// One message per line of stderr, each complete in itself.
+    /// The error messages. Each is printed on its own line and must make sense alone.
     let messages: [String]
     let status: SctlExit
-    /// The code of the call that failed, as gRPC names it; nil where no daemon refused anything.
+    /// The name of the gRPC status code, or nil if the error did not come from a daemon.
     private(set) var code: String?
 
     init(_ message: String, status: SctlExit = .failure) {
@@ -19,7 +19,7 @@ struct Failure: Error, Equatable, JSONMessage {
         self.status = status
     }
 
-    /// What the daemon answered, in the original's words.
+    /// Wraps a daemon's error, formatted as Go's gRPC library and the original Stellar print it.
     init(_ error: RPCError, status: SctlExit? = nil) {
         self.init(
             "rpc error: code = \(error.code.goName) desc = \(error.message.singleLine)",
@@ -28,7 +28,7 @@ struct Failure: Error, Equatable, JSONMessage {
         code = error.code.goName
     }
 
-    /// For any error that a verb let out.
+    /// Converts any error that a command threw.
     init(_ error: any Error, endpoint: StellarEndpoint?) {
         switch error {
         case let failure as Failure: self = failure
@@ -41,7 +41,7 @@ struct Failure: Error, Equatable, JSONMessage {
         }
     }
 
-    /// `{"error": ["…"], "code": "NotFound", "exit_code": 4}`
+    /// The JSON representation, such as `{"error": ["…"], "code": "NotFound", "exit_code": 4}`.
     var members: KeyValuePairs<String, any JSONValue> {
         ["error": messages, "code": code, "exit_code": status.rawValue]
     }
@@ -56,9 +56,9 @@ struct Failure: Error, Equatable, JSONMessage {
         return Failure(error.description.singleLine, status: status)
     }
 
-    /// No connection; the reason names the address.
+    /// Returns the failure for a connection error, with advice added. `reason` already includes the address.
     private static func unreachable(_ reason: String, _ endpoint: StellarEndpoint?) -> Failure {
-        // A node closes the connections of a certificate that counts no more.
+        // A node also closes established connections when their client certificate is no longer valid.
         let mayBeRefused = endpoint?.tls?.identity != nil && !reason.hasPrefix("cannot connect")
         let advice =
             mayBeRefused
@@ -69,7 +69,7 @@ struct Failure: Error, Equatable, JSONMessage {
 }
 
 extension Failure {
-    /// No secure connection; the reason names the address or the file, and what would help is said here, as it is options.
+    /// Returns the failure for a TLS error, with advice on which command-line options would fix it.
     fileprivate static func insecure(_ error: RPCError, _ endpoint: StellarEndpoint?) -> Failure {
         let fix: String? =
             switch error.tls?.code {
@@ -98,8 +98,8 @@ extension Failure {
 }
 
 extension RPCError {
-    /// Whether our own side says that the daemon cannot be reached: it names the address. What a daemon itself reports as
-    /// unavailable is a node or a service behind it.
+    /// Whether the client could not reach the daemon, as opposed to the daemon reporting that another node or service
+    /// is unavailable. Only the client's own errors include the endpoint's address.
     fileprivate func isAboutTheConnection(to endpoint: StellarEndpoint?) -> Bool {
         guard let endpoint else { return false }
         return code == .unavailable && message.contains("\(endpoint)")
@@ -107,7 +107,7 @@ extension RPCError {
 }
 
 extension RPCCode {
-    /// The name that Go's gRPC prints, which users of the original know.
+    /// The code's name in Go's gRPC library, which is familiar to users of the original Stellar.
     var goName: String {
         switch self {
         case .ok: "OK"

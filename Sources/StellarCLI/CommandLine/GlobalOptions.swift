@@ -52,7 +52,7 @@ struct GlobalOptions: ParsableArguments {
     )
     var style: OutputStyle = .table
 
-    /// How the result is made; ``OutputStyle/printing(to:)`` does the rest.
+    /// The format that a command should produce. ``OutputStyle/printing(to:quiet:)`` converts JSON to other styles.
     var output: OutputFormat { style == .table || style == .wide ? .table : .json }
 
     @Flag(name: [.long, .customShort("q")], help: "Print results and errors, and nothing else.")
@@ -61,9 +61,9 @@ struct GlobalOptions: ParsableArguments {
     @Flag(name: [.long, .customShort("D")], help: "Log what the connection does, on stderr.")
     var debug = false
 
-    /// The daemon to talk to.
+    /// Returns the daemon to connect to, based on the options and the environment.
     ///
-    /// - Throws: `Failure` where the options contradict each other or the address is none.
+    /// - Throws: `Failure` if the options conflict or the address is invalid.
     func endpoint() throws -> StellarEndpoint {
         guard addr == nil || context == nil else { throw Failure("--addr and --context both name a cluster; keep one") }
         if addr == nil, let name = context ?? environmentVariable("STELLAR_CONTEXT") { return try .context(name) }
@@ -77,7 +77,7 @@ struct GlobalOptions: ParsableArguments {
             }
         }
         let given = addr ?? environmentVariable("STELLAR_ADDR") ?? StellarEndpoint.socket
-        // Options for TLS are about an address.
+        // Use the saved context only if there is no address and no TLS option. TLS options imply the default address.
         guard given != nil || tls != ClientTLS() else { return try .standard() }
         do {
             return try .known(given ?? StellarEndpoint.defaultAddress, tls: tls)
@@ -87,7 +87,7 @@ struct GlobalOptions: ParsableArguments {
     }
 }
 
-/// What a verb makes of its result.
+/// The formats that commands produce directly. The other output styles are derived from these.
 enum OutputFormat {
     case table
     case json

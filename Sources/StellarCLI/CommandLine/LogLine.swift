@@ -1,6 +1,6 @@
-/// One line on stderr, in the form of the original's logger.
+/// Formats log lines for stderr in the style of the original Stellar's logger.
 enum LogLine {
-    /// `FATA[0000] …` for people, `level=fatal msg="…"` for programs.
+    /// Returns `FATA[0000] …` for a terminal, and `level=fatal msg="…"` otherwise.
     static func fatal(_ message: String, terminal: Bool) -> String {
         terminal ? "FATA[0000] \(message.singleLine)" : "level=fatal msg=\(quoted(message))"
     }
@@ -9,7 +9,7 @@ enum LogLine {
         terminal ? "DEBU[0000] \(message.singleLine)" : "level=debug msg=\(quoted(message))"
     }
 
-    /// In double quotes, with what would end the line or the quotes escaped.
+    /// Wraps `text` in double quotes, escaping quotes, backslashes and line breaks.
     private static func quoted(_ text: String) -> String {
         var out = "\""
         for scalar in text.unicodeScalars {
@@ -27,8 +27,8 @@ enum LogLine {
 }
 
 extension String {
-    /// The same text on one line and without control characters: what a container or a peer says must not move the
-    /// cursor or recolour the terminal.
+    /// The string on a single line, with control characters replaced. This keeps untrusted text from a container or a
+    /// peer from moving the cursor or changing the terminal's colours.
     var singleLine: String {
         guard unicodeScalars.contains(where: \.isControl) else { return self }
         var out = String.UnicodeScalarView()
@@ -43,7 +43,8 @@ extension String {
 }
 
 extension Unicode.Scalar {
-    /// C0, DEL and C1, and what changes the direction of text (Unicode Standard Annex 9): a line would show other things than it says.
+    /// Whether this is a C0, DEL or C1 control character, or a bidirectional control (Unicode Standard Annex 9) that
+    /// could make a line display misleadingly.
     var isControl: Bool {
         value < 0x20 || (0x7F...0x9F).contains(value) || (0x202A...0x202E).contains(value)
             || (0x2066...0x2069).contains(value)

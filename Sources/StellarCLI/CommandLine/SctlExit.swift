@@ -1,6 +1,6 @@
 import StellarRPC
 
-/// The exit codes of sctl. 1 and 3 are the original's; the others let scripts decide what to retry.
+/// The exit codes of sctl. Codes 1 and 3 match the original Stellar; the others let scripts decide what to retry.
 enum SctlExit: Int32, CaseIterable {
     case ok = 0
     case failure = 1
@@ -14,7 +14,7 @@ enum SctlExit: Int32, CaseIterable {
     case notRunning = 9
     case interrupted = 130
 
-    /// For a call that failed.
+    /// Maps a gRPC status code to an exit code.
     init(_ code: RPCCode) {
         self =
             switch code {
@@ -43,7 +43,7 @@ enum SctlExit: Int32, CaseIterable {
         }
     }
 
-    /// For `sctl --help`.
+    /// The list of exit codes that `sctl --help` shows.
     static var table: String {
         "EXIT CODES:\n"
             + allCases.map { status in

@@ -86,12 +86,12 @@ package enum SctlMain {
         return failure.status
     }
 
-    /// What ArgumentParser, or a command's `validate`, has against the arguments; nil for errors of the work itself.
+    /// Returns the failure for a usage error from ArgumentParser or a command's `validate()`, or nil for other errors.
     private static func parseFailure(_ error: any Error) -> Failure? {
         let code = Sctl.exitCode(for: error)
         guard code == .validationFailure else { return nil }
         let message = Sctl.message(for: error)
-        // The last line of the long form points to the help of the command that was meant.
+        // The full message ends with a "See '…'" line that names the right help command.
         let hint = Sctl.fullMessage(for: error).split(separator: "\n").last { $0.contains("See '") }
         guard let hint else { return Failure(message) }
         let command = hint.drop { $0 != "'" }.dropFirst().prefix { $0 != "'" }

@@ -1,12 +1,12 @@
 import StellarPlatform
 
-/// Runs another of Stellar's binaries, for the verbs that need the daemon's code but no running daemon.
+/// Runs another Stellar binary, for commands that need the daemon's code but not a running daemon.
 enum SiblingProgram {
     /// Replaces this process with the binary next to `sctl`, or else the one in `PATH`.
     static func run(_ name: String, arguments: [String]) throws -> Never {
         var pointers = ([name] + arguments).map { strdup($0) } + [nil]
         defer { for pointer in pointers { free(pointer) } }
-        // Each of these returns only if there is no such program.
+        // execv and execvp return only if they fail.
         if let own = realpath("/proc/self/exe", nil) {
             defer { free(own) }
             execv(String(String(cString: own).dropLast("sctl".count)) + name, &pointers)

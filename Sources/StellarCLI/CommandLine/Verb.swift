@@ -5,7 +5,7 @@ import NIOPosix
 import StellarAPI
 import StellarRPC
 
-/// A command that does something: it has the global options and talks to one daemon.
+/// A leaf command of `sctl`. It accepts the global options, and usually talks to one daemon.
 protocol Verb: AsyncParsableCommand {
     var globals: GlobalOptions { get }
 }
@@ -13,11 +13,12 @@ protocol Verb: AsyncParsableCommand {
 extension Verb {
     var console: Console { Console.current }
 
-    /// Connects to the daemon for as long as `body` runs.
+    /// Connects to a daemon, runs `body` and closes the connection.
     ///
     /// - Parameters:
-    ///   - endpoint: nil: that of the global options.
-    ///   - limit: for each call; nil for those that take as long as an image or a container takes.
+    ///   - endpoint: The daemon to connect to, or nil for the one that the global options select.
+    ///   - limit: The timeout for each call. Pass nil for long-running calls, such as image pulls.
+    ///   - body: The work to do with the client.
     func withClient<Result>(
         _ endpoint: StellarEndpoint? = nil,
         limit: Duration? = Connection.answerLimit,
@@ -39,13 +40,15 @@ extension Verb {
 }
 
 extension CommandConfiguration {
-    /// What people type from habit.
+    /// Aliases that users are likely to type out of habit, keyed by command name.
     private static let shortNames = [
         "uncordon": ["undrain"], "list": ["ls"], "delete": ["rm", "remove"], "nodes": ["list", "ls"],
     ]
 
-    /// Of a command that is no program by itself: it is not asked for ArgumentParser's own `--generate-completion-script`,
-    /// whose two hidden commands would take half of the time of a parse.
+    /// Returns the configuration for a leaf command.
+    ///
+    /// Setting `_superCommandName` stops ArgumentParser from checking for `--generate-completion-script`. The two
+    /// hidden commands behind that option would double the parsing time.
     static func verb(
         commandName: String,
         abstract: String,
@@ -63,18 +66,18 @@ extension CommandConfiguration {
     }
 }
 
-/// What the connections of the process share.
+/// Settings and resources that all connections to daemons share.
 enum Connection {
-    /// Someone waits at the prompt; a daemon two hops away answers in well under a second.
+    /// The connect timeout. It is short because a user is waiting, and connecting normally takes under a second.
     fileprivate static let timeout = Duration.seconds(5)
 
-    /// To look something up takes a busy daemon less; one that hangs must not hold a script for ever.
+    /// The default call timeout: long enough for a busy daemon, but a hung daemon cannot block a script forever.
     static let answerLimit = Duration.seconds(30)
 
-    /// Finds out that a daemon, or the way to it, is gone in the middle of a long call.
+    /// Detects a dead daemon or a broken connection during a long call.
     fileprivate static let keepalive = RPCKeepalive(interval: .seconds(30), timeout: .seconds(20))
 
-    /// The main thread's (``MainThread``); where there is none, as in tests, one thread that ends with the process.
+    /// The event loop of `MainThread`. If there is none, as in tests, a spare one that lasts until the process exits.
     fileprivate static var eventLoop: any EventLoop { MainThread.eventLoop ?? spare.next() }
 
     private static let spare = MultiThreadedEventLoopGroup(numberOfThreads: 1)

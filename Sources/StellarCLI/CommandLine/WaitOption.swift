@@ -2,9 +2,9 @@ import ArgumentParser
 import StellarAPI
 import StellarCore
 
-/// `--wait converged`, of the commands that write.
+/// The `--wait` and `--wait-limit` options of the commands that write to the store.
 struct WaitOption: ParsableArguments {
-    /// What can be waited for.
+    /// The conditions that `--wait` accepts.
     enum Goal: String, ExpressibleByArgument, CaseIterable {
         case converged
     }
@@ -34,14 +34,14 @@ struct WaitOption: ParsableArguments {
 }
 
 extension Verb {
-    /// Waits as the option says, and names the nodes that it waits for.
+    /// If `--wait converged` was given, waits until all live nodes have the write, and reports any that are slow.
     ///
-    /// - Throws: `Failure` where a live node does not have it in time. What was written stays, and gets there later.
+    /// - Throws: `Failure` if a live node does not receive the write in time. The write is kept and replicates later.
     func wait(_ option: WaitOption) async throws {
         guard option.wait == .converged else { return }
         let limit = try option.limit
         let nodes = try await withClient(limit: limit + WaitOption.margin) { client in
-            // Most often every node has it at once.
+            // Wait silently at first, because the write usually reaches all nodes almost immediately.
             let first = try await client.cluster.converge(within: min(limit, WaitOption.firstWait))
             let missing = first.filter(\.isMissing)
             guard !missing.isEmpty, limit > WaitOption.firstWait else { return first }
@@ -64,11 +64,11 @@ extension Verb {
 
 extension WaitOption {
     fileprivate static let firstWait = Duration.seconds(2)
-    /// Of a call, beyond what the daemon waits.
+    /// Added to the wait limit to get the RPC timeout, so that the daemon has time to respond.
     fileprivate static let margin = Duration.seconds(15)
 }
 
 extension ClusterConvergence {
-    /// It lives, and does not have it.
+    /// Whether the node is not known to be dead, but has not confirmed the write.
     fileprivate var isMissing: Bool { convergenceState == .behind || convergenceState == .unreachable }
 }

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// `sctl completion SHELL`.
+/// Implements `sctl completion SHELL`.
 struct CompletionScript: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "completion",
@@ -34,8 +34,8 @@ struct CompletionScript: ParsableCommand {
     }
 }
 
-/// The root of the command tree as completion has it: ArgumentParser's scripts do not know aliases, so here they are
-/// commands.
+/// The command tree for generating completion scripts. ArgumentParser's scripts ignore aliases, so this tree adds
+/// `apps` as a real command.
 private struct CompletedCommands: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "sctl",

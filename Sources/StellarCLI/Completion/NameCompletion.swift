@@ -1,12 +1,13 @@
 import ArgumentParser
 
-/// Names of the cluster, which the shell's completion asks sctl for. bash expands what it gets: nothing but plain names may pass.
+/// Shell completions that get names from the cluster by running sctl. Bash expands the results, so they are filtered
+/// down to plain names without shell metacharacters.
 enum NameCompletion {
     private static let plain = "| grep -xE '[A-Za-z0-9._:/@=-]+'"
 
     private static func names(_ command: String) -> CompletionKind { .shellCommand("\(command) 2>/dev/null \(plain)") }
 
-    /// Apps, services and replicas.
+    /// Completes the names of apps, services and replicas.
     static let replicas = names(#"sctl ps -o name | sed -E 'p;s/\.[0-9]+$//;p;s/\.[^.]*$//' | sort -u"#)
     static let apps = names("sctl apps list -o name")
     static let nodes = names("sctl cluster nodes -o name")

@@ -1,9 +1,9 @@
 extension String {
-    /// How many columns of a terminal the text takes: East Asian characters and emoji take two, marks over others none (Unicode
-    /// Standard Annex 11).
+    /// The number of terminal columns that the string occupies. East Asian characters and emoji take two columns, and
+    /// combining marks take none (Unicode Standard Annex 11).
     var displayWidth: Int { utf8.allSatisfy { $0 < 0x80 } ? utf8.count : reduce(0) { $0 + $1.displayWidth } }
 
-    /// The part from the beginning that fits so many columns.
+    /// Returns the longest prefix that fits in the given number of columns.
     func fitting(_ columns: Int) -> String {
         var room = columns
         return String(
@@ -16,7 +16,7 @@ extension String {
 }
 
 extension Character {
-    /// The blocks whose characters are wide or full width.
+    /// The Unicode ranges of wide and fullwidth characters.
     private static let wide: [ClosedRange<UInt32>] = [
         0x1100...0x115F, 0x2E80...0x303E, 0x3041...0xA4CF, 0xA960...0xA97F, 0xAC00...0xD7A3, 0xF900...0xFAFF,
         0xFE10...0xFE19, 0xFE30...0xFE6F, 0xFF01...0xFF60, 0xFFE0...0xFFE6, 0x1B000...0x1B2FF, 0x1F200...0x1F2FF,

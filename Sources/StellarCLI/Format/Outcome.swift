@@ -1,6 +1,6 @@
 import StellarAPI
 
-/// What a command did to one thing, as JSON: `{"name": "shop", "action": "deleted"}`.
+/// The JSON result of a command that changed one object, such as `{"name": "shop", "action": "deleted"}`.
 struct Outcome: JSONMessage {
     var name: String
     var action: String
@@ -9,11 +9,12 @@ struct Outcome: JSONMessage {
 }
 
 extension Verb {
-    /// Prints what a command did.
+    /// Prints the result of a command that changed one object.
     ///
     /// - Parameters:
-    ///   - name: of the thing; empty: the whole cluster.
-    ///   - text: for people; nil is `NAME ACTION`.
+    ///   - name: The object's name, or an empty string for the whole cluster.
+    ///   - action: What was done, such as `deleted`.
+    ///   - text: The human-readable message. Defaults to `NAME ACTION`.
     func report(_ name: String, _ action: String, _ text: String? = nil) {
         switch globals.output {
         case .table: console.print(text ?? "\(name) \(action)")
@@ -21,9 +22,9 @@ extension Verb {
         }
     }
 
-    /// Prints, as JSON, the app that a command has changed, as `apps inspect` does. A table has nothing to add to the progress.
+    /// With JSON output, prints the changed app as `apps inspect` does. With table output, prints nothing.
     ///
-    /// - Parameter name: of the app, or of a part of it.
+    /// - Parameter name: The name of the app, or of one of its services or replicas.
     func reportApp(_ name: String) async throws {
         guard globals.output == .json else { return }
         let app = try await withClient { try await $0.application.get(String(name.prefix { $0 != "." })) }

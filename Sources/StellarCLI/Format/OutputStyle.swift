@@ -4,14 +4,14 @@ import StellarCore
 /// How results are printed (`--output`).
 enum OutputStyle: String, ExpressibleByArgument, CaseIterable {
     case table
-    /// A table with more columns, where there are more.
+    /// A table with extra columns, for commands that have them.
     case wide
     case json
     case yaml
-    /// Names alone, one on each line.
+    /// Only names, one per line.
     case name
 
-    /// A console that prints what verbs make as JSON in this style.
+    /// Wraps `console` so that it converts commands' JSON output to this style. `quiet` discards stderr output.
     func printing(to console: Console, quiet: Bool) -> Console {
         var changed = console
         if quiet { (changed.writeError, changed.terminalSize) = ({ _ in }, { nil }) }
@@ -25,13 +25,13 @@ enum OutputStyle: String, ExpressibleByArgument, CaseIterable {
         return changed
     }
 
-    /// Each name once: an image may be on several nodes.
+    /// Returns one name per line, without duplicates. An image, for example, can be listed once for each node.
     private static func lines(_ node: JSONNode) -> String {
         var seen: Set<Substring> = []
         return names(node).split(separator: "\n").filter { seen.insert($0).inserted }.map { "\($0)\n" }.joined()
     }
 
-    /// The member `name` of each object, or else the first, says which one it is.
+    /// Extracts each object's `name` member, or its first member if it has no name.
     private static func names(_ node: JSONNode) -> String {
         switch node.value {
         case .array(let elements): elements.map(names).joined()

@@ -1,6 +1,6 @@
-/// Columns without borders, as the original prints them.
+/// A borderless text table, laid out like those of the original Stellar.
 struct Table {
-    /// No column but the last is narrower, and at least `gap` spaces part two cells.
+    /// The default minimum width of every column but the last. Cells are at least `gap` spaces apart.
     private static let customaryWidth = 20
     private static let gap = 3
 
@@ -20,12 +20,12 @@ struct Table {
         add(cells)
     }
 
-    /// - Parameter cells: As many as the header has.
+    /// Adds a row, which must have as many cells as the header.
     mutating func add(_ cells: [String]) {
         rows.append(cells.map(\.singleLine))
     }
 
-    /// Header and rows, each ended by a newline.
+    /// The formatted table. Every row ends with a newline.
     var text: String {
         let columns = rows[0].indices
         let widths = columns.map { column in

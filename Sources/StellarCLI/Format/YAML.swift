@@ -1,6 +1,6 @@
 import StellarCore
 
-/// JSON as YAML 1.2 in block style.
+/// Converts JSON to block-style YAML 1.2.
 enum YAML {
     static func text(_ node: JSONNode) -> String { lines(node).map { $0 + "\n" }.joined() }
 
@@ -36,7 +36,7 @@ enum YAML {
         }
     }
 
-    /// In quotes, as in JSON, where it could be taken for something else.
+    /// Formats a string, quoting it if YAML could read it as another type or as syntax.
     private static func scalar(_ text: String) -> String {
         let words = ["true", "false", "null", "yes", "no", "on", "off", "y", "n"]
         let isPlain =

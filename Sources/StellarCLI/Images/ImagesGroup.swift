@@ -9,7 +9,7 @@ struct ImagesGroup: AsyncParsableCommand {
     )
 }
 
-/// An image reference.
+/// Validates an image argument.
 enum ImageReference {
     static func required(_ reference: String?) throws -> String {
         guard let reference, !reference.isEmpty else {

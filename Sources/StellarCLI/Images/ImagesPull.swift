@@ -38,7 +38,7 @@ struct ImagesPull: Verb {
     }
 }
 
-/// How a long command shows how far it is.
+/// The `--progress` option of long-running commands.
 struct ProgressOption: ParsableArguments {
     @Option(
         name: .long,

@@ -85,7 +85,7 @@ struct NameserverCreate: Verb {
         let record = try checked
         try await withClient { client in
             let others = add ? try await client.nameserver.lookup(record.name) : []
-            // An older daemon sends the options in another form.
+            // Compare decoded records, because older daemons encode the options differently.
             let different = others.filter { (try? Record($0)) != record }
             try await client.nameserver.create(record.name, different + [NameserverRecord(record)])
         }

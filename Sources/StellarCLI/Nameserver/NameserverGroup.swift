@@ -11,7 +11,7 @@ struct NameserverGroup: AsyncParsableCommand {
     )
 }
 
-/// A record type as people write it.
+/// The `--type` option, which selects a DNS record type.
 struct RecordTypeOption: ParsableArguments {
     @Option(
         name: [.long, .customShort("t")],

@@ -41,7 +41,8 @@ struct NameserverList: Verb {
         return table.text
     }
 
-    /// A service before its replicas, addresses before what else a name has: the row of the original's README comes first.
+    /// Sorts records by name, then type, then value. A service comes before its replicas, and A records come first, as
+    /// in the original Stellar's README.
     static func sorted(_ records: [NameserverRecord]) -> [NameserverRecord] {
         let keyed = records.map { record in
             (key: record.name.split(separator: ".").map(LabelKey.init), record: record)
@@ -53,7 +54,7 @@ struct NameserverList: Verb {
         }.map(\.record)
     }
 
-    /// What SRV says beside its target; nil, as in the original's README, for all others.
+    /// Formats the options of an SRV record. Other records show `nil`, as in the original Stellar.
     private static func options(of record: NameserverRecord) -> String {
         guard record.hasOptions else { return "nil" }
         guard let options = try? Record(record).options else { return record.options.typeURL }
@@ -61,7 +62,7 @@ struct NameserverList: Verb {
     }
 }
 
-/// One label of a name, in the order of the list: words, then numbers by value.
+/// The sort key for one label of a DNS name. Words sort first, then numbers in numeric order.
 private struct LabelKey: Comparable {
     let number: UInt32?
     let text: Substring

@@ -19,7 +19,7 @@ struct NetworkInspect: Verb {
         }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats the network overview. `now` is in seconds since 1970.
     static func text(_ overview: NetworkOverviewResponse, now: Int64) -> String {
         var lines = ["network    \(overview.network)", "contacted  \(overview.node)"]
         let tunnel = overview.vxlanID > 0 ? ", id \(overview.vxlanID), UDP port \(overview.vxlanPort)" : ""

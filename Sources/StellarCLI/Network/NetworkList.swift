@@ -38,7 +38,7 @@ struct NetworkList: Verb {
 extension NetworkClaim {
     var stateText: String { holder.isEmpty ? state : "\(state) (held by \(holder))" }
 
-    /// What the answering node has of the way there.
+    /// Describes the route from the contacted node, `answering`, to this subnet.
     fileprivate func routeText(from answering: String) -> String {
         if node == answering { return "here" }
         guard hasRoute else { return claimState == .held ? "its address is not known yet" : "" }

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// Runs `stellar doctor`: what it examines is the host, not the daemon that `--addr` names.
+/// Runs `stellar doctor`. It always examines the local host, and ignores `--addr`.
 struct Doctor: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "doctor",

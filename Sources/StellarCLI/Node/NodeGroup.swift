@@ -16,7 +16,7 @@ struct NodeContainersGroup: AsyncParsableCommand {
     )
 }
 
-/// The id of a container.
+/// Validates a container ID argument.
 enum ContainerIDArgument {
     static func required(_ id: String?) throws -> String {
         guard let id, !id.isEmpty else { throw ValidationError("you must specify an id") }

@@ -2,7 +2,7 @@ import ArgumentParser
 import StellarAPI
 import StellarCore
 
-/// The node that a command is about.
+/// The argument that names a node.
 struct NodeArgument: ParsableArguments {
     @Argument(
         help: ArgumentHelp("The node's name, as 'cluster nodes' has it.", valueName: "node"),

@@ -1,23 +1,27 @@
 import StellarPlatform
 import Synchronization
 
-/// What Ctrl-C (or SIGTERM, SIGHUP) does in the middle of a long command: the cursor is shown again, the user reads what
-/// becomes of the work, and the exit status is 128 and the signal's number, as shells have it.
+/// Handles SIGINT, SIGTERM and SIGHUP during a long-running command.
+///
+/// The handler restores the cursor, tells the user if the work continues on the daemon, and exits with 128 plus the
+/// signal number, as shells do.
 enum Interruption {
     private static let signals = [SIGINT, SIGTERM, SIGHUP]
     private static let hidesCursor = Atomic(false)
     private static let outlivesUs = Atomic(false)
 
+    /// Installs the signal handlers.
+    ///
     /// - Parameters:
-    ///   - hidesCursor: whether a display is drawn.
-    ///   - outlivesUs: whether the daemon goes on with the work without us.
+    ///   - hidesCursor: Whether the progress display has hidden the cursor.
+    ///   - outlivesUs: Whether the daemon continues the work after sctl exits.
     static func watch(hidesCursor: Bool, outlivesUs: Bool) {
-        // The first use makes the atomics, which a signal handler may not.
+        // This also initializes the lazy statics, which would not be safe in a signal handler.
         self.hidesCursor.store(hidesCursor, ordering: .relaxed)
         self.outlivesUs.store(outlivesUs, ordering: .relaxed)
         for number in signals {
             signal(number) { number in
-                // Only what signal-safety(7) allows.
+                // Only async-signal-safe functions may be called here; see signal-safety(7).
                 if Interruption.hidesCursor.load(ordering: .relaxed) { Interruption.write("\u{1B}[?25h\r\n") }
                 if Interruption.outlivesUs.load(ordering: .relaxed) {
                     Interruption.write(

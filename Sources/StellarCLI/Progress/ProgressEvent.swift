@@ -1,17 +1,17 @@
 import StellarAPI
 
-/// One step of a create or of a pull, as the daemon reports it.
+/// A progress update from the daemon for a deploy or an image pull.
 struct ProgressEvent: Equatable, Sendable {
-    /// The container, or empty.
+    /// The replica's ID, or an empty string if the update is not about a replica.
     var slot = ""
     var node = ""
     var state = ""
-    /// The image that a slot needs.
+    /// The image that the replica is pulling.
     var image = ""
-    /// The layer or, in a pull, also the image. Of a slot's image, empty is the whole.
+    /// The layer being pulled. For the image as a whole, this is empty in a deploy, and the image's name in a pull.
     var layer = ""
     var layerStatus = ""
-    /// Bytes.
+    /// The number of bytes downloaded so far, out of `total`.
     var offset: Int64 = 0
     var total: Int64 = 0
     var message = ""

@@ -1,15 +1,15 @@
 import StellarAPI
 import StellarCore
 
-/// A picture of a `ProgressModel`: lines that fit a terminal.
+/// Renders a `ProgressModel` as lines that fit the terminal.
 struct ProgressFrame {
-    /// A bar narrower than this shows nothing, a wider one nothing more.
+    /// The range of useful progress bar widths. If there is less room than the minimum, the bar is omitted.
     private static let barWidths = 10...30
-    /// Characters of a digest that identify it; as many as docker shows.
+    /// The number of digest characters to show, the same as in Docker.
     private static let digestLength = 12
 
-    /// - Returns: at most `size.rows - 1` lines (the cursor needs one) of at most `size.columns - 1` characters (the last
-    ///   column would wrap on some terminals).
+    /// Returns at most `size.rows - 1` lines of at most `size.columns - 1` characters. The cursor needs the last row,
+    /// and writing to the last column makes some terminals wrap.
     static func lines(_ model: ProgressModel, size: TerminalSize) -> [String] {
         let columns = max(1, size.columns - 1)
         let rows = max(1, size.rows - 1)
@@ -19,7 +19,7 @@ struct ProgressFrame {
             .map { $0.fitting(columns) }
     }
 
-    /// Drops what says least when there is no room: downloads that are done, then the last ones, and says how many.
+    /// Fits the lines into `rows`. Drops finished downloads first and then the topmost lines, and says how many it hid.
     private static func fit(downloads: [(done: Bool, line: String)], slots: [String], rows: Int) -> [String] {
         let all = downloads.map(\.line) + slots
         guard all.count > rows else { return all }
@@ -45,7 +45,7 @@ struct ProgressFrame {
 
     private static func line(_ download: ProgressModel.Download, columns: Int) -> String {
         let name = short(download.name)
-        let status = download.status.padded(to: 11)  // "downloading", the longest
+        let status = download.status.padded(to: 11)  // the length of "downloading", the longest status
         guard download.total > 0, !download.isDone else { return "  \(name)  \(download.status)" }
         let done = HumanSize.format(UInt64(min(download.offset, download.total)))
         let size = "\(done) / \(HumanSize.format(UInt64(download.total)))"
@@ -55,7 +55,7 @@ struct ProgressFrame {
         return "  \(name)  \(status) [\(bar(download, width: width))]  \(size)"
     }
 
-    /// `=====>    `, full when all bytes are there.
+    /// Draws a progress bar, such as `=====>    `.
     private static func bar(_ download: ProgressModel.Download, width: Int) -> String {
         let fraction = Double(min(download.offset, download.total)) / Double(download.total)
         let filled = Int(fraction * Double(width))
@@ -63,7 +63,7 @@ struct ProgressFrame {
         return String(repeating: "=", count: filled) + ">" + String(repeating: " ", count: width - filled - 1)
     }
 
-    /// A digest by its first characters; other names as they are.
+    /// Abbreviates a digest. Returns any other name unchanged.
     private static func short(_ name: String) -> String {
         guard let colon = name.lastIndex(of: ":"), name.hasPrefix("sha") else { return name }
         return String(name[name.index(after: colon)...].prefix(digestLength))

@@ -1,7 +1,7 @@
 import StellarAPI
 import StellarCore
 
-/// Where a create or a pull stands: events in, lines of text or a picture of the whole out. Pure; draws nothing.
+/// The state of a deploy or an image pull, built up from progress events. It does no I/O.
 struct ProgressModel {
     struct Slot: Equatable {
         let name: String
@@ -10,14 +10,14 @@ struct ProgressModel {
         var message = ""
     }
 
-    /// An image that a node pulls for an app; in a pull, a part of the image.
+    /// In a deploy, one image on one node. In an image pull, one layer or other part of the image.
     struct Download: Equatable {
         let name: String
         var status = ""
-        /// Bytes.
+        /// The number of bytes downloaded so far, out of `total`.
         var offset: Int64 = 0
         var total: Int64 = 0
-        /// The bytes of each layer of an image.
+        /// The progress of each of the image's layers, in bytes.
         fileprivate var layers: [String: (offset: Int64, total: Int64)] = [:]
 
         static func == (one: Download, other: Download) -> Bool {
@@ -25,22 +25,22 @@ struct ProgressModel {
         }
     }
 
-    /// Beyond these, further ones are not drawn: a daemon gone mad must not fill the client's memory. An app has fewer
-    /// slots and an image fewer layers (127, a limit of overlayfs).
+    /// The maximum number of replicas, and of downloads, to track, so that a faulty daemon cannot exhaust memory. Real
+    /// apps have fewer replicas, and overlayfs limits an image to 127 layers.
     static let limit = 4096
 
-    /// In the order of their first event.
+    /// The replicas, in the order in which they were first reported.
     private(set) var slots: [Slot] = []
     private(set) var downloads: [Download] = []
-    /// Those that do not run: the reason is in the slot, the last lines of output here.
+    /// The last log lines of each replica that failed.
     private(set) var logs: [(slot: String, lines: [String])] = []
 
     private var slotIndex: [String: Int] = [:]
     private var downloadIndex: [String: Int] = [:]
 
-    /// Whether a slot did not run at some time: a rollback may have removed it since.
+    /// Whether any replica has failed, even if a rollback has since removed it.
     private(set) var hasFailed = false
-    /// Those that wait for their node, with the reason.
+    /// The replicas that are waiting for their node. Each one's `message` gives the reason.
     var waiting: [Slot] {
         slots.filter { slot in
             let state = ReplicaState(rawValue: slot.state)
@@ -48,9 +48,9 @@ struct ProgressModel {
         }
     }
 
-    /// Takes an event in.
+    /// Updates the model with an event.
     ///
-    /// - Returns: what is new about it, for where there is no terminal: a line per change of state, none per byte.
+    /// - Returns: The lines to print in plain mode: one for each change of state, and none for byte counts.
     mutating func apply(_ event: ProgressEvent) -> [String] {
         var lines: [String] = []
         if !event.layerStatus.isEmpty, let line = applyDownload(event) { lines.append(line) }
@@ -67,8 +67,8 @@ struct ProgressModel {
 
     private mutating func applyDownload(_ event: ProgressEvent) -> String? {
         let isOfSlot = !event.slot.isEmpty
-        // Replicas of a service on one node wait for one download; nodes have one each.
-        // The digest would hide the rest of a line.
+        // Replicas on the same node share a download, so key it by image and node. Drop the digest, which would crowd
+        // out the rest of the line.
         let image = event.image.isEmpty ? "image of \(event.slot)" : String(event.image.prefix { $0 != "@" })
         let name = isOfSlot ? "\(image) on \(event.node)" : event.layer
         var download = downloadIndex[name].map { downloads[$0] } ?? Download(name: name)
@@ -111,16 +111,16 @@ struct ProgressModel {
 }
 
 extension ProgressModel.Download {
-    /// Far more than an image has.
+    /// The maximum number of layers to track, far more than a real image has.
     private static let maximumLayers = 1024
 
     fileprivate mutating func set(_ status: String, _ offset: Int64, _ total: Int64) {
         (self.status, self.offset, self.total) = (status, max(0, offset), max(self.total, total))
     }
 
-    /// Adds what is known of a layer.
+    /// Records a layer's progress and updates the image's totals.
     fileprivate mutating func take(_ event: ProgressEvent) {
-        // "resolved" and the like last no time that anyone could read.
+        // Show "resolving" and "resolved" as "pulling", because they pass too quickly to read.
         let status = event.layer.isEmpty && !event.layerStatus.hasPrefix("resolv") ? event.layerStatus : "pulling"
         if !event.layer.isEmpty, layers[event.layer] != nil || layers.count < Self.maximumLayers {
             let total = max(layers[event.layer]?.total ?? 0, event.total)

@@ -1,16 +1,16 @@
 import Synchronization
 
-/// Shows progress as it comes: a display that is redrawn in place on a terminal, plain lines elsewhere. All of it goes to
-/// stderr: stdout is for results.
+/// Displays progress on stderr, leaving stdout for results. On a terminal it redraws in place; otherwise it prints
+/// plain lines.
 final class ProgressReporter: Sendable {
-    /// How the user wants it (`--progress`).
+    /// The values of `--progress`.
     enum Mode: String, CaseIterable {
         case auto
         case plain
         case none
     }
 
-    /// Redrawing more often than this cannot be seen and slows a terminal down.
+    /// The time between redraws. Faster updates would not be visible and would slow the terminal down.
     private static let interval = Duration.milliseconds(80)
 
     private struct State {
@@ -40,10 +40,10 @@ final class ProgressReporter: Sendable {
             }
     }
 
-    /// What was reported so far.
+    /// The progress reported so far.
     var model: ProgressModel { state.withLock { $0.model } }
 
-    /// Takes an event; plain lines are written at once.
+    /// Records an event. In plain mode, also prints it immediately.
     func report(_ event: ProgressEvent) {
         let lines = state.withLock { state in
             state.dirty = true
@@ -52,9 +52,9 @@ final class ProgressReporter: Sendable {
         if form == .plain { for line in lines { console.note(line) } }
     }
 
-    /// Runs the work and keeps the display up to date until it ends.
+    /// Runs `work` and keeps the display up to date until it finishes.
     ///
-    /// - Parameter outlivesUs: whether the daemon goes on with it when sctl is stopped.
+    /// Set `outlivesUs` if the daemon continues the work when sctl is interrupted.
     func run<Result: Sendable>(
         outlivesUs: Bool,
         _ work: @escaping @Sendable () async throws -> Result
@@ -94,13 +94,13 @@ final class ProgressReporter: Sendable {
         if let text { console.writeError(text) }
     }
 
-    /// Without a display: what is left to be done later.
+    /// With `--progress none`, lists the replicas that are still waiting. The other modes have already shown them.
     func printWaiting() {
         guard form == .none else { return }
         for slot in model.waiting { console.note("\(slot.name): \(slot.message)") }
     }
 
-    /// After a terminal display: what plain lines would have said already, the output of what does not run.
+    /// Prints the last log lines of failed replicas. Does nothing in plain mode, which has already printed them.
     func printLogs() {
         guard form != .plain else { return }
         for (slot, lines) in model.logs {

@@ -1,15 +1,15 @@
-/// The escape sequences (ECMA-48) that put one frame in the place of the one before it. Pure.
+/// Generates the ECMA-48 escape sequences that replace one frame with the next. It does no I/O.
 struct TerminalPainter {
     static let hideCursor = "\u{1B}[?25l"
     static let showCursor = "\u{1B}[?25h"
 
     private var drawn = 0
 
-    /// What to write so that `lines` stand where the last frame stood, with the cursor on the line below.
+    /// Returns the output that overwrites the previous frame with `lines` and leaves the cursor below them.
     mutating func paint(_ lines: [String]) -> String {
         var out = drawn > 0 ? "\u{1B}[\(drawn)A" : ""
         for line in lines { out += "\r\(line)\u{1B}[K\n" }
-        // What is left of a longer frame.
+        // Erase any remaining lines of a taller previous frame.
         out += "\r\u{1B}[J"
         drawn = lines.count
         return out

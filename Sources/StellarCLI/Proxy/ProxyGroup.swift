@@ -97,7 +97,7 @@ struct ProxyCerts: Verb {
         }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats the certificate table. `now` is in seconds since 1970.
     static func table(_ certificates: [ProxyCertificate], now: Int64) -> String {
         var table = Table("HOST", "EXPIRES", "ISSUER", "PROBLEM")
         for certificate in certificates {

@@ -46,6 +46,8 @@ struct ProxyLogs: Verb {
         }
     }
 
+    /// Formats an access log entry, such as:
+    ///
     /// `2026-12-23 14:30:05  203.0.113.7  502 POST shop.test/cart  5.002s  131 B  connection_refused`
     static func line(_ entry: ProxyLogEntry) -> String {
         let duration = Duration.milliseconds(Int64(entry.duration.duration / .milliseconds(1)))

@@ -4,7 +4,7 @@ import StellarPlatform
 import StellarRPCProtobuf
 import SwiftProtobuf
 
-/// The options of a command in a container, and its streams.
+/// The options and stream handling that `sctl exec` and `sctl run` share.
 struct CommandOptions: ParsableArguments {
     @Flag(name: [.customLong("interactive"), .customShort("i")], help: "Pass standard input on.")
     var hasInput = false
@@ -37,7 +37,7 @@ struct CommandOptions: ParsableArguments {
     )
     var node: String?
 
-    /// The command of the words behind a name: `--` before it is not of it.
+    /// Returns the command to run: the arguments after the name, without a leading `--`.
     static func command(_ words: [String]) -> [String] {
         Array(words.dropFirst().first == "--" ? words.dropFirst(2) : words.dropFirst())
     }
@@ -48,7 +48,9 @@ struct CommandOptions: ParsableArguments {
         }
     }
 
-    /// - Throws: ``Failure`` where there is no terminal to pass on.
+    /// Builds the first message of an exec call from the options.
+    ///
+    /// - Throws: ``Failure`` if `-i` and `-t` are both set but stdin is not a terminal.
     func start() throws -> ReplicaExecStart {
         if hasTerminal, hasInput, isatty(STDIN_FILENO) != 1 {
             throw Failure("standard input is no terminal; leave out -t")
@@ -60,8 +62,9 @@ struct CommandOptions: ParsableArguments {
         return start
     }
 
-    /// - Parameter started: called when the command runs, with the container and its node.
-    /// - Returns: the exit status.
+    /// Relays input, output, signals and terminal size until the remote command exits, and returns its exit status.
+    ///
+    /// `started` is called with the container's ID and its node once the command is running.
     func talk(
         _ call: RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>,
         _ console: Console,
@@ -77,7 +80,7 @@ struct CommandOptions: ParsableArguments {
             defer { group.cancelAll() }
             return try await call.status { name, node in
                 started(name, node)
-                // Until now, Ctrl-C ends sctl, and ssh may ask for a password.
+                // Take over the terminal only now. Until here, Ctrl-C must stop sctl, and ssh may need a password.
                 if hasTerminal, hasInput {
                     terminal = RawTerminal()
                 } else {
@@ -87,7 +90,7 @@ struct CommandOptions: ParsableArguments {
                         }
                     }
                 }
-                // Read earlier, a terminal would interpret the keys, and a command that does not start would use up input.
+                // Read stdin only now, so that the terminal is already raw and a failed start consumes no input.
                 if hasInput { group.addTask { try await call.sendInput(of: STDIN_FILENO) } }
             } output: {
                 console.write($0)
@@ -95,7 +98,7 @@ struct CommandOptions: ParsableArguments {
         }
     }
 
-    /// Looks at the size again and again: its signal (SIGWINCH) belongs to the whole process.
+    /// Sends changes of the terminal's size. It polls, because a SIGWINCH handler would affect the whole process.
     private static func sendSizes(_ call: RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws {
         var last = TerminalSize.ofInput
         while true {
@@ -118,16 +121,16 @@ extension TerminalSize {
     }
 }
 
-/// The terminal as it was, for signal handlers, which reach only globals.
+/// The original terminal settings. This is a global because signal handlers cannot capture state.
 private nonisolated(unsafe) var terminalBefore = termios()  // why: written once, before there is a handler
 
-/// For signals that end the program. tcsetattr is safe in a handler (signal-safety(7)).
+/// A signal handler that restores the terminal and exits. tcsetattr is async-signal-safe (signal-safety(7)).
 private func restoreAndExit(_ signal: Int32) {
     tcsetattr(STDIN_FILENO, TCSADRAIN, &terminalBefore)
     _exit(128 + signal)
 }
 
-/// Standard input passes each key on at once, also Ctrl-C, which is the command's then (termios(3)).
+/// Puts stdin in raw mode (termios(3)), so that every key, including Ctrl-C, goes straight to the remote command.
 private final class RawTerminal {
     private var before: termios?
 

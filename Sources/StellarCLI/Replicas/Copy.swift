@@ -34,12 +34,12 @@ struct Copy: Verb {
     @Argument(help: ArgumentHelp("Where to copy it.", valueName: "to"))
     var destination: String
 
-    /// A path in a container, or here.
+    /// A local path, or a path in a container.
     enum Place: Equatable {
         case here(String)
         case there(name: String, path: String)
 
-        /// What begins with `/` or `.` is here, whatever comes later.
+        /// Parses `PATH` or `NAME:PATH`. A path that starts with `/` or `.` is local even if it contains a colon.
         init(_ text: String) {
             guard let colon = text.firstIndex(of: ":"), colon != text.startIndex, !text.hasPrefix("/"),
                 !text.hasPrefix(".")
@@ -75,20 +75,22 @@ struct Copy: Verb {
         }
     }
 
-    /// The folder of a path, and the name in it: of `a/b/` they are `a` and `b`.
+    /// Splits a path into its parent directory and its last component. For example, `a/b/` gives `a` and `b`.
     static func parts(of path: String) -> (folder: String, name: String) {
         var path = path[...]
         while path.count > 1, path.last == "/" { path.removeLast() }
         guard let slash = path.lastIndex(of: "/") else { return (".", String(path)) }
         let name = path[path.index(after: slash)...]
         let folder = slash == path.startIndex ? "/" : String(path[..<slash])
-        // Its archive has everything in it, and no name of its own.
+        // `/`, `.` and `..` have no usable name, so archive the directory's contents instead.
         return name.isEmpty || name == "." || name == ".." ? (String(path), ".") : (folder, String(name))
     }
 
-    /// From the container: packs on its standard output.
+    /// A shell script that writes `$1` in the directory `$0` to stdout as a tar archive.
     private static let pack = #"exec tar -cf - -C "$0" -- "$1""#
-    /// Unpacks beside the goal and renames, so that nothing is there half. Of an archive that is missing, the other end says why.
+    /// A shell script that extracts a tar archive from stdin to `$0`. Unless it is copying into a directory, it
+    /// extracts to a temporary directory and renames, so that a failure leaves no partial copy. If the archive is empty
+    /// it fails silently, because the sender reports the error.
     private static let unpack = #"""
         if [ -d "$0" ]; then exec tar -xof - -C "$0"; fi
         [ "$1" != . ] || { mkdir "$0" && exec tar -xof - -C "$0"; exit 1; }
@@ -100,7 +102,8 @@ struct Copy: Verb {
         exit $status
         """#
 
-    /// The same for an archive of a container, which may have any names and modes: only the name that was asked for gets here.
+    /// Like `unpack`, but for an untrusted archive from a container. It applies the umask to file modes and keeps only
+    /// the requested name.
     static let unpackHere =
         #"""
         export TAR_OPTIONS=--no-same-permissions
@@ -135,7 +138,7 @@ struct Copy: Verb {
         }
     }
 
-    /// Runs a script on this machine, with a stream to it or from it.
+    /// Starts a local shell script, and returns a pipe to its stdin (mode `w`) or from its stdout (mode `r`).
     private func local(_ script: String, _ arguments: [String], mode: String) throws -> UnsafeMutablePointer<FILE> {
         let words = (["sh", "-c", script] + arguments).map(\.shellQuoted)
         guard let stream = popen("exec " + words.joined(separator: " "), mode) else {
@@ -144,7 +147,7 @@ struct Copy: Verb {
         return stream
     }
 
-    /// Waits for both ends. Of two that fail, the one in the container says why.
+    /// Runs `body` and waits for the local script. If both sides fail, reports the container's failure.
     private func finish(
         _ stream: UnsafeMutablePointer<FILE>,
         _ name: String,

@@ -46,9 +46,9 @@ struct Events: Verb {
         }
     }
 
-    /// `2026-12-23 14:30:05  ctr-01  shop.web.0 runs at 172.16.0.5`
+    /// Formats an event, such as `2026-12-23 14:30:05  ctr-01  shop.web.0 runs at 172.16.0.5`.
     ///
-    /// - Parameter now: seconds since 1970. An event from the future says that its node's clock was wrong.
+    /// An event later than `now` (seconds since 1970) gets a note that its node's clock was ahead.
     static func line(_ record: ReplicaLogRecord, now: Int64) -> String {
         let text = String(decoding: record.text, as: UTF8.self)
         let doubt = record.time.isFuture(at: now) ? "  (the clock of \(record.node) was ahead)" : ""

@@ -41,7 +41,7 @@ struct Exec: Verb {
         let status = try await withClient(limit: nil) { [start] client in
             try await client.replicas.exec(start) { try await options.talk($0, console) }
         }
-        // Any number, also one that is not among those of sctl.
+        // Exit with the remote command's status directly, because `SctlExit` cannot represent every value.
         if status != 0 { StellarPlatform.exit(Int32(bitPattern: status)) }
     }
 }

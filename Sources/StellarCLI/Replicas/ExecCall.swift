@@ -4,12 +4,11 @@ import StellarPlatform
 import StellarRPCProtobuf
 import SwiftProtobuf
 
-/// The streams of a command that runs in a container.
+/// Relays the standard streams of a command that runs in a container.
 extension RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse> {
-    /// Passes on what the command prints, until it ends; its errors go to standard error.
+    /// Passes the command's stdout to `output` and its stderr to `errors` until it exits, and returns its exit status.
     ///
-    /// - Parameter started: called when the command runs, with the container and its node.
-    /// - Returns: the exit status.
+    /// `started` is called with the container's ID and its node once the command is running.
     func status(
         _ started: (String, String) -> Void = { _, _ in },
         output: ([UInt8]) throws -> Void,
@@ -28,12 +27,12 @@ extension RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse> {
         throw Failure("the daemon ended the command", status: .unavailable)
     }
 
-    /// Passes on what a descriptor has, to its end.
+    /// Sends everything read from `descriptor` to the command's stdin, followed by end-of-file.
     func sendInput(of descriptor: Int32) async throws {
         let threads = NIOThreadPool(numberOfThreads: 1)
         threads.start()
         while true {
-            // A read cannot be cancelled, and the command may end before the next key.
+            // Poll first, because a blocking read cannot be cancelled if the command exits before more input arrives.
             while try await !threads.runIfActive({ isReady(descriptor, within: 100) }) { try Task.checkCancellation() }
             let bytes = try await threads.runIfActive { () -> [UInt8] in
                 var buffer = [UInt8](repeating: 0, count: 32 << 10)
@@ -50,7 +49,7 @@ extension RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse> {
     }
 }
 
-/// Whether a descriptor has something to read, or has ended.
+/// Waits up to the given time for a descriptor to become readable or reach end-of-file, and returns whether it did.
 private func isReady(_ descriptor: Int32, within milliseconds: Int32) -> Bool {
     var input = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
     return poll(&input, 1, milliseconds) != 0 && input.revents != 0

@@ -7,13 +7,13 @@ import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
 
-/// A port of this machine that leads to one of a container.
+/// A mapping from a local port to a container's port.
 struct ForwardedPort: Sendable {
-    /// 0 takes any that is free.
+    /// The local port, or 0 to pick any free port.
     var local: UInt16
     var remote: UInt16
 
-    /// - Parameter text: PORT or LOCAL:PORT
+    /// Parses `PORT` or `LOCAL:PORT`.
     init(_ text: String) throws {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false).map { UInt16($0) }
         guard (1...2).contains(parts.count), let first = parts[0], let last = parts[parts.count - 1], last > 0
@@ -23,9 +23,9 @@ struct ForwardedPort: Sendable {
         (local, remote) = (first, last)
     }
 
-    /// Takes the ports of this machine. Connections wait until ``OpenPorts/serve(_:on:_:_:)``.
+    /// Starts listening on the local ports. Connections are queued until ``OpenPorts/serve(_:on:_:_:)`` is called.
     ///
-    /// - Throws: ``Failure`` if one is taken.
+    /// - Throws: ``Failure`` if a port is already in use.
     static func open(_ ports: [ForwardedPort]) async throws -> OpenPorts {
         var open: [OpenPorts.Port] = []
         for port in ports {
@@ -56,7 +56,7 @@ struct ForwardedPort: Sendable {
     }
 }
 
-/// Ports of this machine that are open.
+/// The local listeners of a set of forwarded ports.
 struct OpenPorts: Sendable {
     fileprivate struct Port: Sendable {
         var remote: UInt16
@@ -69,9 +69,10 @@ struct OpenPorts: Sendable {
     /// Forwards connections until the task is cancelled.
     ///
     /// - Parameters:
-    ///   - name: of the container.
-    ///   - node: only there; empty is any.
-    ///   - report: gets a line for each port.
+    ///   - name: The app, service or replica to forward to.
+    ///   - node: The node that the replica must be on, or an empty string for any node.
+    ///   - client: The connection to the daemon.
+    ///   - report: Receives a line that describes each forwarded port.
     func serve(
         _ name: String,
         on node: String,
@@ -96,7 +97,7 @@ struct OpenPorts: Sendable {
     }
 }
 
-/// A connection of a program of this machine.
+/// A connection accepted on a forwarded local port.
 fileprivate struct ForwardedConnection: Sendable {
     var channel: any Channel
     var reader: ByteReader

@@ -4,7 +4,7 @@ import StellarCore
 import StellarPlatform
 import SwiftProtobuf
 
-/// Which lines of logs and events a person wants.
+/// The filtering options that `sctl logs` and `sctl events` share.
 struct LogOptions: ParsableArguments {
     @Flag(name: [.long, .customShort("f")], help: "Go on with what is new.")
     var follow = false
@@ -46,14 +46,15 @@ struct LogOptions: ParsableArguments {
     }
 }
 
-/// A moment that a person writes: `10m` ago, `14:30`, `2026-12-23`, `2026-12-23T14:30:05`, with `Z` for UTC.
+/// Parses the values of `--since` and `--until`: a duration ago (`10m`), `14:30`, `2026-12-23` or
+/// `2026-12-23T14:30:05`. Times are local unless they end in `Z`.
 enum LogMoment {
-    /// - Throws: `ValidationError` that names the option.
+    /// - Throws: A `ValidationError` that mentions `option` if `text` is not a valid time.
     static func parse(_ text: String, _ option: String) throws -> Google_Protobuf_Timestamp {
         if let ago = GoDuration.parse(text), ago >= .zero {
             return .with { $0.seconds = Int64(time(nil)) - ago.components.seconds }
         }
-        // RFC 3339, as `logs --timestamps` and the daemon's log have it.
+        // Accept RFC 3339, which `logs --timestamps` and the daemon's log print.
         if let exact = try? Google_Protobuf_Timestamp(jsonString: "\"\(text)\"") { return exact }
         guard let seconds = seconds(text) else {
             throw ValidationError("\(option): \"\(text)\" is no time; write 10m, 14:30 or 2026-12-23T14:30:00")
@@ -65,7 +66,7 @@ enum LogMoment {
         let isUTC = text.hasSuffix("Z")
         let parts = (isUTC ? text.dropLast() : text[...]).split(omittingEmptySubsequences: false) { "T ".contains($0) }
         guard let first = parts.first, parts.count <= 2 else { return nil }
-        // What the text does not say is as it is now; a day begins at midnight.
+        // The date defaults to today, and the time to midnight.
         var (now, moment) = (time(nil), tm())
         localtime_r(&now, &moment)
         (moment.tm_hour, moment.tm_min, moment.tm_sec, moment.tm_isdst) = (0, 0, 0, -1)

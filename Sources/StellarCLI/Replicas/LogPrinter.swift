@@ -2,11 +2,11 @@ import StellarAPI
 import StellarCore
 import StellarPlatform
 
-/// Makes the text of `sctl logs` from records: whole lines, each with its replica.
+/// Formats log records for `sctl logs`. It joins partial records into lines and prefixes each line with its replica.
 struct LogPrinter {
-    /// A line that has no end is shown in parts.
+    /// The number of bytes after which an unterminated line is printed anyway.
     private static let longestLine = 1 << 20
-    /// Colours that can be read on dark and on light (ECMA-48: cyan, yellow, green, magenta, blue).
+    /// Colours that are readable on dark and light backgrounds (ECMA-48 cyan, yellow, green, magenta and blue).
     private static let colours = [36, 33, 32, 35, 34]
 
     private struct Source: Hashable {
@@ -21,10 +21,10 @@ struct LogPrinter {
     var isColoured = false
     var isRaw = true
     var pattern: Regex<AnyRegexOutput>?
-    /// Show so many of the last lines, at ``flush()``; nil shows each at once.
+    /// If set, lines are buffered, and ``flush()`` returns only this many of the last ones.
     var last: Int?
 
-    /// The beginnings of lines whose ends have not come.
+    /// The incomplete line from each source.
     private var parts: [Source: (last: ReplicaLogRecord, text: [UInt8])] = [:]
     private var kept: [[UInt8]] = []
     private var width = 0
@@ -62,14 +62,14 @@ struct LogPrinter {
         return text
     }
 
-    /// What was kept back. From now on each line is shown at once.
+    /// Returns the buffered lines and stops buffering.
     mutating func flush() -> [UInt8] {
         guard let last else { return [] }
         defer { (kept, self.last) = ([], nil) }
         return Array(kept.suffix(last).joined())
     }
 
-    /// All that is left at the end, also lines that have no end yet.
+    /// Returns all remaining output, including unterminated lines.
     mutating func finish() -> [UInt8] {
         let ends = parts.values.map(\.last).sorted { $0.replica < $1.replica }.map { last in
             var end = last
@@ -93,7 +93,7 @@ struct LogPrinter {
         return Array(start.utf8) + (isRaw ? line : Array(visible(line).utf8)) + [UInt8(ascii: "\n")]
     }
 
-    /// Colours stay; what moves the cursor or changes the terminal does not.
+    /// Sanitizes a line for the terminal. Colour codes are kept if colour is on; other control characters are replaced.
     private func visible(_ line: [UInt8]) -> String {
         var (result, rest) = ("", String(decoding: line, as: UTF8.self)[...])
         while let start = rest.firstIndex(of: "\u{1B}") {
@@ -118,7 +118,7 @@ struct LogPrinter {
 }
 
 extension String {
-    /// Tabs stay, as logs have columns.
+    /// The string with control characters replaced. Tabs are kept, because logs use them for columns.
     fileprivate var printable: String {
         String(String.UnicodeScalarView(unicodeScalars.map { $0.isControl && $0 != "\t" ? "\u{FFFD}" : $0 }))
     }

@@ -51,7 +51,7 @@ struct Logs: Verb {
         let isTerminal = isatty(STDOUT_FILENO) == 1
         var printer = LogPrinter(
             isJSON: globals.output == .json,
-            // One replica needs no name.
+            // Omit the name prefix if only one replica was requested.
             showsNames: names.count > 1 || names.contains { Selection($0)?.replica == nil },
             showsTimes: timestamps,
             isColoured: isTerminal && environmentVariable("NO_COLOR") == nil,
@@ -63,7 +63,7 @@ struct Logs: Verb {
         printer.pattern = try grep.map { try Regex($0) }
         var request = try wanted.request(names)
         if grep != nil {
-            // Those that match are counted here.
+            // With --grep, -n counts matching lines, so apply it here instead of on the daemon.
             printer.last = wanted.last.map(Int.init)
             request.clearLast()
         }

@@ -43,7 +43,7 @@ struct Ps: Verb {
         }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats the replica table. `now` is in seconds since 1970.
     static func table(_ replicas: [RuntimeService], now: Int64, isWide: Bool = false) -> String {
         let header = ["NAME", "NODE", "STATUS", "UPTIME", "RESTARTS", "ADDRESS", "IMAGE"]
         var table = Table(header + (isWide ? ["DIGEST", "PID", "REASON"] : []), minimumWidth: 8)

@@ -61,7 +61,7 @@ struct Run: Verb {
         if status != 0 { StellarPlatform.exit(Int32(bitPattern: status)) }
     }
 
-    /// Passes on the command's streams, and forwards the ports as long as it runs.
+    /// Relays the command's streams, and forwards the published ports while it runs.
     private func talk(
         _ call: RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>,
         _ client: StellarClient,

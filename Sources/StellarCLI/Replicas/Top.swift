@@ -52,7 +52,7 @@ struct Top: Verb {
         }
     }
 
-    /// The busiest first.
+    /// Formats the usage table, sorted by descending CPU usage.
     static func table(_ replicas: [ReplicaUsage], since earlier: [ReplicaUsage]) -> String {
         let known = Dictionary(earlier.map { ("\($0.replica) \($0.node)", $0) }, uniquingKeysWith: { $1 })
         let rows = replicas.map { replica -> (cpu: Double, cells: [String]) in
@@ -73,7 +73,7 @@ struct Top: Verb {
         return table.text
     }
 
-    /// Of one processor. A container that was started again began to count again.
+    /// Returns CPU usage as a percentage of one core, or 0 if a restart has reset the container's counter.
     private static func percent(_ now: ReplicaUsage, since before: ReplicaUsage) -> Double {
         guard now.time > before.time, now.cpu >= before.cpu else { return 0 }
         return 100 * Double(now.cpu - before.cpu) / Double(now.time - before.time)

@@ -1,6 +1,6 @@
 import StellarAPI
 
-/// What this sctl is.
+/// The version and platform of this build of sctl.
 enum BuildInformation {
     static let version = StellarVersion.current
 
@@ -12,9 +12,9 @@ enum BuildInformation {
     private static let architecture = "unknown"
     #endif
 
-    /// Operating system and processor, in the names of Go and of OCI images.
+    /// The operating system and architecture, named as in Go and OCI images.
     static let platform = "linux/\(architecture)"
 
-    /// As `sctl --version` prints it.
+    /// The output of `sctl --version`.
     static var line: String { "sctl version \(StellarVersion.description) \(platform)" }
 }

@@ -14,7 +14,7 @@ struct VersionShow: Verb {
     var client = false
 
     func run() async throws {
-        // The client's part stands even where the daemon does not answer.
+        // Print the client's version first, so that it appears even if the daemon is unreachable.
         if client || globals.output == .table { printClient() }
         guard !client else { return }
         let daemon = try await withClient { try await $0.version() }
@@ -44,7 +44,7 @@ struct VersionShow: Verb {
     private static func line(_ name: String, _ value: String) -> String { "  \(name): \(value.singleLine)\n" }
 }
 
-/// With sctl's own version; what no daemon said is left out.
+/// The JSON output of `sctl version`: the client's version, and the daemon's if it was contacted.
 extension VersionVersionResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [

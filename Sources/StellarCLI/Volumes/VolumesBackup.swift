@@ -56,7 +56,7 @@ struct VolumesRestore: Verb {
             """
     )
 
-    /// Of a message.
+    /// The maximum number of bytes to send in one message.
     private static let chunk = 64 << 10
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

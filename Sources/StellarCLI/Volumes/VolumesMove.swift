@@ -3,7 +3,7 @@ import StellarAPI
 import StellarCore
 import SwiftProtobuf
 
-/// The arguments of a copy and a move.
+/// The arguments that `volumes copy` and `volumes move` share.
 struct VolumeTarget: ParsableArguments {
     @Argument(
         help: ArgumentHelp("APP.SERVICE.REPLICA, or what has one replica.", valueName: "name"),
@@ -62,7 +62,7 @@ struct VolumesMove: Verb {
     }
 }
 
-/// Progress as lines: one for each step, and on a terminal how far a copy is.
+/// Prints a line for each step of a volume copy. On a terminal, it also shows the number of bytes copied so far.
 private struct VolumeProgress {
     var console: Console
 

@@ -36,7 +36,7 @@ struct ClusterKeysList: Verb {
         return table.text
     }
 
-    /// `3 of 3`; `2 of 3 (not ctr-02)`.
+    /// Formats how many of the nodes are in `some`, such as `3 of 3` or `2 of 3 (not ctr-02)`.
     private static func share(_ some: [String], of all: [String]) -> String {
         let missing = Set(all).subtracting(some).sorted()
         let names = missing.isEmpty ? "" : " (not \(missing.joined(separator: ", ")))"

@@ -28,9 +28,9 @@ struct KeyArgument: ParsableArguments {
         }
     }
 
-    /// What is meant by it: either the key or the fingerprint of one is set in the request.
+    /// Builds a request that contains either the key or its fingerprint, depending on which the user gave.
     ///
-    /// - Parameter acceptsFingerprint: whether the daemons have the key already.
+    /// Set `acceptsFingerprint` only for changes to a key that the nodes already have.
     func request(
         _ change: ClusterChangeKeysRequest.Change,
         acceptsFingerprint: Bool,
@@ -54,7 +54,7 @@ struct KeyArgument: ParsableArguments {
         return request
     }
 
-    /// A key takes at most 64 characters; space around it is nobody's fault.
+    /// The maximum input size. A key has at most 64 characters, but may be surrounded by whitespace.
     private static let maximumBytes = 4096
 
     private func text(_ console: Console) throws -> String {
@@ -75,16 +75,16 @@ struct KeyArgument: ParsableArguments {
         return key
     }
 
-    /// 8 bytes in hexadecimal, which is no key's size.
+    /// Whether `text` is a fingerprint: 8 bytes in hexadecimal, which is too short to be a key.
     private static func isFingerprint(_ text: String) -> Bool {
         text.utf8.count == 16 && text.allSatisfy { $0.isASCII && $0.isHexDigit }
     }
 }
 
 extension Verb {
-    /// Changes the keyrings of all nodes, and names the nodes that did not change theirs.
+    /// Changes the keyring on all nodes, and fails with a list of any nodes that did not apply the change.
     ///
-    /// - Parameter done: What the key then is: `added`.
+    /// `done` is the past participle for the result message, such as `added`.
     func change(
         _ change: ClusterChangeKeysRequest.Change,
         _ key: KeyArgument,

@@ -15,7 +15,7 @@ struct ClusterQuarantineGroup: AsyncParsableCommand {
     )
 }
 
-/// Which writes.
+/// The arguments that select quarantined writes by key or ID.
 struct QuarantinedArgument: ParsableArguments {
     @Argument(
         help: ArgumentHelp("A KEY as 'list' has it, or an ID where there are several of that key.", valueName: "key")
@@ -28,7 +28,7 @@ struct QuarantinedArgument: ParsableArguments {
 }
 
 extension Verb {
-    /// - Parameter done: What the writes then are: `accepted`.
+    /// Accepts or drops quarantined writes. `done` is the past participle for the result message, such as `accepted`.
     func change(
         _ change: ClusterChangeQuarantineRequest.Change,
         _ writes: QuarantinedArgument,

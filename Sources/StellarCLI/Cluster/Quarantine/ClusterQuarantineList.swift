@@ -22,7 +22,7 @@ struct ClusterQuarantineList: Verb {
         for complaint in response.nodes.complaints { console.note(complaint.singleLine) }
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Formats the table of quarantined writes. `now` is in seconds since 1970.
     static func table(_ writes: [ClusterQuarantined], now: Int64) -> String {
         var table = Table("KEY", "BUCKET", "WRITE", "WRITTEN", "NODES", "ID", "REASON")
         for write in writes {
