@@ -9,7 +9,7 @@ help_if_requested "$@"
 cd "$(dirname "$0")"
 seconds=${1:-60}
 shift || true
-[ $# -gt 0 ] || set -- access appfile cni deframer dns headers http2 keyring log lzw netlink packet protobuf proxy registry request response scenario spec store stream text timeout \
+[ $# -gt 0 ] || set -- access appfile apprecords cni deframer dns headers http2 keyring log lzw netlink packet protobuf proxy registry request response scenario spec store stream tables text timeout \
     tls values
 
 # gold cannot link the coverage tables of the sanitizer; lld can.

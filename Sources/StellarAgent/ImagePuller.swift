@@ -9,7 +9,7 @@ package final class ImagePuller: Sendable {
     }
 
     private let runtime: any RuntimePort
-    private let turn = KeyedLock<Key>()
+    private let lock = KeyedLock<Key>()
 
     package init(runtime: any RuntimePort) {
         self.runtime = runtime
@@ -23,7 +23,7 @@ package final class ImagePuller: Sendable {
     ) async throws {
         let runtime = runtime
         if try await runtime.hasImage(image, snapshotter: snapshotter) { return }
-        try await turn.withLock(Key(image: image, snapshotter: snapshotter)) {
+        try await lock.withLock(Key(image: image, snapshotter: snapshotter)) {
             if try await runtime.hasImage(image, snapshotter: snapshotter) { return }
             progress(PullStep(layer: "", status: .known(.resolving), image: image))
             try await runtime.pull(image, snapshotter: snapshotter, progress: progress)

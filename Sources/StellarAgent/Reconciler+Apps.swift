@@ -15,9 +15,9 @@ extension Reconciler {
     package func reconcile(_ name: String, _ occasion: Occasion, _ progress: @escaping Progress) async -> [SlotFailure]
     {
         pending.remove(name)
-        await beginTogether(name)
+        await journalNewReplicas(name)
         let ids = machines.keys.filter { $0.app == name }
-        let waiting = inheritors(ids)
+        let waiting = replicasSharingDirectories(ids)
         for id in waiting { machines[id]?.waitsForOthers += 1 }
         // The slot's state machine may have been replaced meanwhile.
         defer { for id in waiting where machines[id]?.waitsForOthers ?? 0 > 0 { machines[id]?.waitsForOthers -= 1 } }
@@ -30,7 +30,7 @@ extension Reconciler {
 
     /// The replicas that must wait because they share host directories with replicas that are being removed. Otherwise,
     /// renaming a database service would leave two processes writing to the same files.
-    private func inheritors(_ ids: [ContainerID]) -> Set<ContainerID> {
+    private func replicasSharingDirectories(_ ids: [ContainerID]) -> Set<ContainerID> {
         let leaving = ids.compactMap { machines[$0]?.desired == nil ? machines[$0]?.former : nil }
         guard !leaving.isEmpty else { return [] }
         return Set(
@@ -76,7 +76,7 @@ extension Reconciler {
 
     /// Journals all new replicas of an app and allocates their addresses in one transaction. This only saves disk
     /// writes: if it fails, each replica retries on its own and reports its own error.
-    private func beginTogether(_ name: String) async {
+    private func journalNewReplicas(_ name: String) async {
         let new = machines.values.filter { $0.id.app == name && $0.isNew }.compactMap(\.desired?.slot)
         guard new.count > 1 else { return }
         let operations = Dictionary(new.map { ($0.id, SlotOperation.create) }, uniquingKeysWith: { first, _ in first })

@@ -6,7 +6,7 @@ import StellarSystem
 /// Executes the effects that the ``SlotMachine``s return.
 extension Reconciler {
     /// A step to execute, and the requests that receive its progress.
-    private struct Performance {
+    private struct PendingStep {
         var step: SlotStep
         var tokens: [SlotMachine.Token]
     }
@@ -18,8 +18,8 @@ extension Reconciler {
     }
 
     /// Performs a step and those that follow it, until the slot is idle.
-    private func perform(_ first: Performance, _ id: ContainerID) async {
-        var next: Performance? = first
+    private func perform(_ first: PendingStep, _ id: ContainerID) async {
+        var next: PendingStep? = first
         while let current = next {
             let result = await result(of: current, id)
             next = advance(id) { $0.stepped(result, now: now) }
@@ -27,7 +27,7 @@ extension Reconciler {
     }
 
     /// - Returns: The next step to execute, if any.
-    private func advance(_ id: ContainerID, _ event: (inout SlotMachine) -> [SlotEffect]) -> Performance? {
+    private func advance(_ id: ContainerID, _ event: (inout SlotMachine) -> [SlotEffect]) -> PendingStep? {
         ensureMachine(id)
         let before = machines[id]?.status
         let effects = event(&machines[id, default: SlotMachine(id: id)])
@@ -38,13 +38,13 @@ extension Reconciler {
         return interpret(effects, id)
     }
 
-    private func interpret(_ effects: [SlotEffect], _ id: ContainerID) -> Performance? {
-        var performance: Performance?
+    private func interpret(_ effects: [SlotEffect], _ id: ContainerID) -> PendingStep? {
+        var pendingStep: PendingStep?
         for effect in effects {
             switch effect {
             case .perform(let step, let tokens):
-                assert(performance == nil, "\(id): two steps at once")
-                performance = Performance(step: step, tokens: tokens)
+                assert(pendingStep == nil, "\(id): two steps at once")
+                pendingStep = PendingStep(step: step, tokens: tokens)
             case .endPull: pulls.end(id)
             case .publish(let slot, let address, let since):
                 let endpoints = slot.service.endpoints.map(ReplicaStatus.Port.init)
@@ -82,7 +82,7 @@ extension Reconciler {
                 statusSignal.yield()
             }
         }
-        return performance
+        return pendingStep
     }
 
     private func log(_ what: SlotLog, _ id: ContainerID) {
@@ -114,9 +114,9 @@ extension Reconciler {
 
     // MARK: Steps
 
-    private func result(of performance: Performance, _ id: ContainerID) async -> SlotStepResult {
+    private func result(of pendingStep: PendingStep, _ id: ContainerID) async -> SlotStepResult {
         do {
-            return try await perform(performance.step, performance.tokens, id)
+            return try await perform(pendingStep.step, pendingStep.tokens, id)
         } catch {
             let failure = SlotFailure(id, error)
             return Task.isCancelled ? .stopping(failure) : .failed(failure)
@@ -177,7 +177,7 @@ extension Reconciler {
                 || fact.isOlder(than: task) && fact.specification == container?.specification
         {
             observation.startedAt = fact.pid == task.pid ? fact.startedAt : time
-            let past = SlotPast(fact, at: time, task)
+            let past = PreviousSlotStatus(fact, at: time, task)
             (observation.restarts, observation.restartsInARow) = (past.restarts, past.restartsInARow)
             if case .known(let health) = fact.health { observation.health = health }
         }
@@ -242,7 +242,7 @@ extension Reconciler {
         }
     }
 
-    func ending(_ status: UInt32?, _ id: ContainerID) -> SlotEnding {
-        SlotEnding(status: status, words: runner.describe(status, id))
+    func ending(_ status: UInt32?, _ id: ContainerID) -> SlotExit {
+        SlotExit(status: status, words: runner.describe(status, id))
     }
 }

@@ -10,10 +10,10 @@ extension Reconciler {
     /// - Throws: Unavailable if containerd does not respond.
     package func recover() async throws {
         guard !isRecovered else { return }
-        try await recoveryTurn.withUncancelledLock(0) { try await self.recoverInTurn() }
+        try await recoveryLock.withUncancelledLock(0) { try await self.recoverLocked() }
     }
 
-    private func recoverInTurn() async throws {
+    private func recoverLocked() async throws {
         guard !isRecovered else { return }
         try await runner.runtime.waitForPendingWork()
         let observed = try await runner.runtime.containers()
@@ -116,14 +116,14 @@ extension Reconciler {
         for id in ids {
             logger.info("removing what belongs to no app", metadata: ["id": "\(id)"])
             var delay = SlotMachine.firstRetry
-            while await !isForeignRemoved(id) {
+            while await !tryRemoveForeign(id) {
                 guard (try? await clock.sleep(for: delay)) != nil else { return }
                 delay = min(delay * 2, Self.period)
             }
         }
     }
 
-    func isForeignRemoved(_ id: String) async -> Bool {
+    func tryRemoveForeign(_ id: String) async -> Bool {
         do {
             try await runner.tearDown(id, grace: .zero)
             try await addresses.release(id, node: node.id)

@@ -13,7 +13,7 @@ extension Reconciler {
     /// Publishes replica status whenever it changes, until cancelled.
     package nonisolated func reportStatus() async {
         let controller = Controller(failure: "cannot report replica status", clock: clock, logger: logger)
-        await controller.run(on: [statusNews], waitsFirst: true) {
+        await controller.run(on: [statusChangeFeed], waitsFirst: true) {
             try await clock.sleep(for: Self.statusDelay)
             _ = try await writeStatus()
         }
@@ -33,14 +33,14 @@ extension Reconciler {
     /// in a row, so a containerd restart does not trigger it.
     func reportTrouble() async {
         let isReported = store.contains(node.id, in: Tables.nodeTrouble)
-        passesInTrouble = problem == nil ? 0 : passesInTrouble + 1
-        if let problem, passesInTrouble > 1, !isReported {
+        failedResyncs = problem == nil ? 0 : failedResyncs + 1
+        if let problem, failedResyncs > 1, !isReported {
             let trouble = NodeTrouble(reason: problem, since: clock.unixSeconds)
             try? await store.update(node.id, in: Tables.nodeTrouble, to: trouble)
         } else if problem == nil, isReported {
             try? await store.update(node.id, in: Tables.nodeTrouble, to: nil)
         }
-        await cluster.announce(isUnfit: passesInTrouble > 1 && store.trouble(of: node.id) == nil)
+        await cluster.announce(isUnfit: failedResyncs > 1 && store.trouble(of: node.id) == nil)
     }
 
     /// Writes the replica statuses that have changed, and returns the new entries.
@@ -91,7 +91,7 @@ extension Reconciler {
     }
 }
 
-extension SlotPast {
+extension PreviousSlotStatus {
     /// Caps the restart counts, because the report comes from the store, which other nodes can write.
     private static let mostRestarts = 1_000_000_000
 
@@ -103,8 +103,8 @@ extension SlotPast {
         let isNew = fact.isOlder(than: process)
         let start = !isNew ? fact.startedAt : fact.state == .known(.restarting) ? fact.nextTry ?? time : time
         let exitedAt = process?.exitedAt
-        let (seconds, isNonsense) = (exitedAt ?? 0).subtractingReportingOverflow(start)
-        let hasRun = exitedAt != nil && !isNonsense && (isNew || fact.state == .known(.running))
+        let (seconds, didOverflow) = (exitedAt ?? 0).subtractingReportingOverflow(start)
+        let hasRun = exitedAt != nil && !didOverflow && (isNew || fact.state == .known(.running))
         let run = hasRun ? Duration.seconds(min(max(seconds, 0), 86_400)) : nil
         self.init(
             isOver: fact.isOver ?? false,

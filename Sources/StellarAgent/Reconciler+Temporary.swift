@@ -30,7 +30,7 @@ extension Reconciler {
 
     /// Removes the container, even if the calling task is cancelled. A failed removal is retried in the background.
     package func remove(temporary id: ContainerID) async {
-        let isRemoved = await Task { await isForeignRemoved(id.description) }.value
+        let isRemoved = await Task { await tryRemoveForeign(id.description) }.value
         guard !isRemoved else { return }
         queue.submit { [weak self] in await self?.removeForeign([id.description]) }
     }

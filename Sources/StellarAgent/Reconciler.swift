@@ -37,7 +37,7 @@ package actor Reconciler {
     package nonisolated let start: ContinuousClock.Instant
     package nonisolated let logger: Logger
     package nonisolated let queue = JobQueue()
-    let recoveryTurn = KeyedLock<Int>()
+    let recoveryLock = KeyedLock<Int>()
     let watchers = SlotWatchers()
     /// The leases of replicas with `"availability": "once"`.
     package nonisolated let leases: Leases
@@ -45,7 +45,7 @@ package actor Reconciler {
     /// Image pulls in progress. A pull is cancelled if its replica no longer needs the image.
     package nonisolated let pulls = CancellableTasks<ContainerID>()
     /// Yields when a replica's status has changed.
-    nonisolated let statusNews: AsyncStream<Void>
+    nonisolated let statusChangeFeed: AsyncStream<Void>
     let statusSignal: AsyncStream<Void>.Continuation
 
     /// The state machines of all replicas that are assigned to this node or still need cleaning up.
@@ -62,7 +62,7 @@ package actor Reconciler {
     /// The error of the last resync, if any.
     package private(set) var problem: String?
     /// The number of consecutive resyncs that found this node unable to run containers.
-    var passesInTrouble = 0
+    var failedResyncs = 0
 
     package init(
         node: Node,
@@ -91,7 +91,7 @@ package actor Reconciler {
         self.runner = runner
         start = clock.now
         self.logger = logger
-        (statusNews, statusSignal) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
+        (statusChangeFeed, statusSignal) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
     package nonisolated var store: any StorePort { book.store }
@@ -130,7 +130,7 @@ package actor Reconciler {
     /// Runs queued jobs, handles containerd events and resyncs every ``period``, until cancelled.
     package func run(events: some AsyncSequence<RuntimeSignal, Never> & Sendable) async {
         let (queue, book, changes, clock) = (queue, book, book.changes(), clock)
-        let resync = Controller(
+        let resyncTimer = Controller(
             failure: "cannot check the containers",
             interval: Self.period,
             clock: clock,
@@ -147,7 +147,7 @@ package actor Reconciler {
                 for await event in events { await self?.handle(event) }
             }
             group.addTask { [weak self] in
-                await resync.run(waitsFirst: true) { [weak self] in await self?.pass() }
+                await resyncTimer.run(waitsFirst: true) { [weak self] in await self?.resync() }
             }
         }
     }
@@ -161,11 +161,11 @@ package actor Reconciler {
             ending.output = await runner.files.lastLines(id, count: Self.shownLines, since: start)
             send(id) { $0.exited(ending) }
         case .resynchronize:
-            await pass()
+            await resync()
         }
     }
 
-    private func pass() async {
+    private func resync() async {
         // Publish the status again if needed: other nodes drop the records of a node that was offline for months.
         statusSignal.yield()
         await runner.files.removeOldLogs()
@@ -186,10 +186,10 @@ package actor Reconciler {
         let containers = Dictionary(observed.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
         for id in machines.keys.sorted() where machines[id]?.waitsForOthers == 0 {
             let container = containers[id.description]
-            let hasStopped = container?.task?.isAlive != true && machines[id]?.needsEnding == true
+            let hasStopped = container?.task?.isAlive != true && machines[id]?.needsExitStatus == true
             let ended = hasStopped ? container?.task.map { ending($0.exitStatus, id) } : nil
             let report = hasStopped ? store.report(of: id, on: node.id) : nil
-            let past = report.map { SlotPast($0.fact, at: $0.time, container?.task) }
+            let past = report.map { PreviousSlotStatus($0.fact, at: $0.time, container?.task) }
             send(id) { $0.passed(container, ended, past: past, now: now) }
         }
     }

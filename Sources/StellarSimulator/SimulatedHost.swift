@@ -288,7 +288,7 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
 
     func check(ofImage reference: String) async throws -> HealthCheck? { nil }
 
-    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeFinding {
+    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
         guard (try? await wait()) != nil else { return .unknown }
         let isSick = containers["\(id)"]?.service.process.args.contains { $0 == faults.sickArgument } ?? false
         return chance(faults.sickness) || isSick ? .unhealthy("it is sick") : .healthy

@@ -308,7 +308,7 @@ final class FakeHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, ProbePor
 
     func check(ofImage reference: String) async throws -> HealthCheck? { nil }
 
-    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeFinding {
+    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
         state.withLock { $0.unhealthy.contains(id.service) ? .unhealthy("it says no") : .healthy }
     }
 

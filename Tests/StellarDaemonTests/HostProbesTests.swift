@@ -11,7 +11,7 @@ import Testing
 
 /// Checks over the network, of real servers.
 @Suite(.requires(.busybox), .timeLimit(.minutes(10))) struct HostProbesTests {
-    private func finding(_ probe: HealthCheck.Probe, timeout: Duration = .seconds(20)) async -> ProbeFinding {
+    private func finding(_ probe: HealthCheck.Probe, timeout: Duration = .seconds(20)) async -> ProbeResult {
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
         let probes = HostProbes(runtime: ContainerRuntime(address: "/nowhere", namespace: "test", logger: logger))
         return await probes.run(

@@ -33,7 +33,7 @@ import Testing
         }
 
         /// Runs the planned check.
-        mutating func check(_ finding: ProbeFinding) throws {
+        mutating func check(_ finding: ProbeResult) throws {
             let check = try #require(checks.last)
             now.instant = max(now.instant, check.moment)
             effects = machine.checked(check.number, finding, now: now)

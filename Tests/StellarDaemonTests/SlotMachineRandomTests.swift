@@ -148,7 +148,7 @@ private struct SlotWorld {
     private mutating func pass() {
         guard machine != nil else { return }
         let found = container
-        let ending = found?.task.map { SlotEnding(status: $0.exitStatus, words: "with status \($0.exitStatus)") }
+        let ending = found?.task.map { SlotExit(status: $0.exitStatus, words: "with status \($0.exitStatus)") }
         send { $0.passed(found, ending, now: $1) }
     }
 
@@ -158,7 +158,7 @@ private struct SlotWorld {
         container?.task = ObservedTask(pid: task.pid, status: .stopped, exitStatus: status)
         // Some events are lost.
         if Bool.random(using: &random) {
-            send { machine, _ in machine.exited(SlotEnding(status: status, words: "with status \(status)")) }
+            send { machine, _ in machine.exited(SlotExit(status: status, words: "with status \(status)")) }
         }
     }
 
@@ -273,7 +273,7 @@ private struct SlotWorld {
         }
         var failure = failure("it ended")
         failure.hasRun = true
-        return .ended(failure, SlotEnding(status: 1, words: "with status 1"))
+        return .ended(failure, SlotExit(status: 1, words: "with status 1"))
     }
 
     /// Checks the invariants after every event.

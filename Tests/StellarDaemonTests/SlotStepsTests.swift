@@ -13,7 +13,10 @@ import Testing
 
     /// What a daemon was doing about a process goes on with the next one.
     @Test func restartsAreCountedOverDaemons() throws {
-        func machine(_ past: SlotPast, _ policy: RestartPolicy) -> (machine: SlotMachine, effects: [SlotEffect]) {
+        func machine(
+            _ past: PreviousSlotStatus,
+            _ policy: RestartPolicy
+        ) -> (machine: SlotMachine, effects: [SlotEffect]) {
             var machine = SlotMachine(id: SlotTable.id)
             _ = machine.apply(SlotTable.form(1, restart: policy))
             let container = SlotTable.container(1, .stopped)
@@ -23,7 +26,7 @@ import Testing
         func timer(_ effects: [SlotEffect]) -> Duration? {
             effects.lazy.compactMap { if case .startTimer(_, let at) = $0 { at - SlotTable.start } else { nil } }.first
         }
-        var past = SlotPast(
+        var past = PreviousSlotStatus(
             isOver: false,
             hasFailed: false,
             restartsInARow: 2,
@@ -47,17 +50,17 @@ import Testing
     @Test func aProcessThatWasBeingStartedHasRun() throws {
         let ended = ObservedTask(pid: 7, status: .stopped, exitStatus: 3, exitedAt: 1003)
         var status = SlotStatus(state: .creating, startedAt: 900, restarts: 4, endedPID: 6, restartsInARow: 1)
-        let past = SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended)
+        let past = PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended)
         #expect(past.run == .seconds(3) && past.restartsInARow == 1 && past.restarts == 4)
         // The process that is there is the one before: the next one was not started.
         status.endedPID = 7
-        #expect(SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == nil)
+        #expect(PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == nil)
         (status.state, status.nextTry) = (.restarting, 1003)
-        #expect(SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == nil)
+        #expect(PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == nil)
         status.endedPID = 6
-        #expect(SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == .zero)
+        #expect(PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == .zero)
         status.state = .running
-        #expect(SlotPast(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == .seconds(103))
+        #expect(PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == .seconds(103))
         // Its start was cut off, so it gets a new container: the restart counts all the same.
         var machine = SlotMachine(id: SlotTable.id)
         let desired = SlotTable.form(1, restart: RestartPolicy(condition: .always, maxRetries: 1))

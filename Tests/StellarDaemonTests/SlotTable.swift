@@ -14,7 +14,7 @@ enum SlotTable {
     static let now = SlotTime(instant: start, seconds: 1000)
     static let address = IPv4Address(172, 16, 0, 9)
     static let failure = SlotFailure(id: id, code: .unavailable, reason: "broken")
-    static let ending = SlotEnding(status: 1, words: "with status 1")
+    static let ending = SlotExit(status: 1, words: "with status 1")
 
     static func form(_ number: Int, restart: RestartPolicy = .always) -> DesiredSlot {
         var service = Service.sample("web", restart: restart)

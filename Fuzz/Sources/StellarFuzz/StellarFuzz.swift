@@ -6,6 +6,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "access": fuzzAccess,
     "appfile": fuzzAppFile,
     "apprecords": fuzzAppRecords,
+    "tables": fuzzTables,
     "cni": fuzzCNI,
     "deframer": fuzzDeframer,
     "dns": fuzzDNS,

@@ -7,11 +7,11 @@ package protocol ProbePort: Sendable {
     /// Runs a health check once, within its timeout.
     ///
     /// - Parameter address: nil if the replica has no network.
-    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeFinding
+    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult
 }
 
 /// The result of one health check.
-package enum ProbeFinding: Sendable, Hashable {
+package enum ProbeResult: Sendable, Hashable {
     case healthy
     /// The check failed with this output.
     case unhealthy(String)

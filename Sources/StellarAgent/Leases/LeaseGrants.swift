@@ -44,7 +44,7 @@ package struct LeaseGrants: Sendable, Hashable {
                 if claim.term > .zero { refused[claim.slot] = grant.holder }
             } else if claim.term <= .zero {
                 if let grant, grant.sent <= sent { grants[claim.slot] = nil }
-            } else if grant == nil, isForgetful(claim, now) || grants.count >= Self.maximum {
+            } else if grant == nil, mayHaveLostGrant(claim, now) || grants.count >= Self.maximum {
                 refused[claim.slot] = ""
             } else {
                 let until = now + min(claim.term, Self.longestTerm)
@@ -57,7 +57,7 @@ package struct LeaseGrants: Sendable, Hashable {
     }
 
     /// Whether a lease that this node granted before it lost its records could still be valid.
-    private func isForgetful(_ claim: LeaseClaim, _ now: MonotonicTime) -> Bool {
+    private func mayHaveLostGrant(_ claim: LeaseClaim, _ now: MonotonicTime) -> Bool {
         !claim.isHeld && now - memory < claim.term
     }
 }

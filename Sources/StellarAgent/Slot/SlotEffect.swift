@@ -20,7 +20,7 @@ package enum SlotEffect: Sendable, Hashable {
     case startTimer(Int, at: ContinuousClock.Instant)
     /// Call ``SlotMachine/processEnded(pid:_:now:)`` unless the process is alive. An exit event may be about an earlier
     /// process.
-    case probe(pid: UInt32, SlotEnding)
+    case probe(pid: UInt32, SlotExit)
     case report([SlotMachine.Token], SlotProgress)
     /// Complete these requests. nil means that they succeeded or were superseded by a newer revision.
     case resolve([SlotMachine.Token], SlotFailure?)
@@ -55,7 +55,7 @@ enum SlotStepResult: Sendable, Hashable {
     case image(isPresent: Bool)
     case started(SlotRunner.Running)
     /// The process exited during its startup check.
-    case ended(SlotFailure, SlotEnding)
+    case ended(SlotFailure, SlotExit)
     case failed(SlotFailure)
     /// The daemon is shutting down. The next daemon finishes the operation.
     case stopping(SlotFailure)

@@ -44,7 +44,7 @@ extension SlotMachine {
     }
 
     /// Handles the result of a health check.
-    package mutating func checked(_ number: Int, _ finding: ProbeFinding, now: SlotTime) -> [SlotEffect] {
+    package mutating func checked(_ number: Int, _ finding: ProbeResult, now: SlotTime) -> [SlotEffect] {
         guard var checks, checks.number == number else { return [] }
         let before = checks.tracker.health
         var reason = ""

@@ -64,12 +64,12 @@ extension SlotMachine {
     /// Handles a resync, which found this container or none.
     ///
     /// - Parameters:
-    ///   - ending: How the process exited, if it has and ``needsEnding`` is true.
+    ///   - ending: How the process exited, if it has and ``needsExitStatus`` is true.
     ///   - past: The status reported before the daemon started.
     package mutating func passed(
         _ container: ObservedContainer?,
-        _ ending: SlotEnding?,
-        past: SlotPast? = nil,
+        _ ending: SlotExit?,
+        past: PreviousSlotStatus? = nil,
         now: SlotTime
     ) -> [SlotEffect] {
         guard case .idle(let rest) = state else { return [] }
@@ -85,7 +85,7 @@ extension SlotMachine {
             }
             // The exit event was lost.
             if case .running(let pid) = rest {
-                return [.probe(pid: pid, ending ?? SlotEnding(status: nil, words: Self.unknownEnding))]
+                return [.probe(pid: pid, ending ?? SlotExit(status: nil, words: Self.unknownExit))]
             }
         }
         if rest == .ended { return [] }
@@ -102,7 +102,7 @@ extension SlotMachine {
                 }
                 tracker = past.tracker(desired.slot.service.restart)
                 // Backoff is not continued after a reboot.
-                if container.task != nil, let effects = goOn(from: past, ending, now) { return effects }
+                if container.task != nil, let effects = resume(from: past, ending, now) { return effects }
             }
             if isOver(desired.slot, container, ending, now) { return [] }
         }
@@ -114,9 +114,9 @@ extension SlotMachine {
     }
 
     /// Resumes the previous daemon's backoff, or handles an exit that it missed.
-    private mutating func goOn(from past: SlotPast, _ ending: SlotEnding?, _ now: SlotTime) -> [SlotEffect]? {
-        let (wait, isNonsense) = past.nextTry.subtractingReportingOverflow(now.seconds)
-        if !isNonsense, wait > 0, let limit = desired?.slot.service.restart.maxDelay {
+    private mutating func resume(from past: PreviousSlotStatus, _ ending: SlotExit?, _ now: SlotTime) -> [SlotEffect]? {
+        let (wait, didOverflow) = past.nextTry.subtractingReportingOverflow(now.seconds)
+        if !didOverflow, wait > 0, let limit = desired?.slot.service.restart.maxDelay {
             let timer = newTimer()
             state = .idle(.backingOff(timer: timer))
             show(.restarting, past.reason)
@@ -130,14 +130,14 @@ extension SlotMachine {
         return effects
     }
 
-    static let unknownEnding = "and its exit status is not known"
+    static let unknownExit = "and its exit status is not known"
 
     /// Whether the process exited before this daemon started and its restart policy forbids a restart. If so, marks it
     /// as ended.
     private mutating func isOver(
         _ slot: Slot,
         _ container: ObservedContainer,
-        _ ending: SlotEnding?,
+        _ ending: SlotExit?,
         _ now: SlotTime
     ) -> Bool {
         guard let task = container.task else {
@@ -150,14 +150,14 @@ extension SlotMachine {
         guard case .leave(let why) = tracker.exited(.init(status: task.exitStatus), at: now.instant) else {
             return false
         }
-        let reason = "it ended \(ending?.words ?? Self.unknownEnding); \(why)"
+        let reason = "it ended \(ending?.words ?? Self.unknownExit); \(why)"
         show(task.exitStatus == 0 ? .stopped : .failed, reason, isOver: true)
         state = .idle(.ended)
         return true
     }
 
     /// Handles an exit event from containerd.
-    package mutating func exited(_ ending: SlotEnding) -> [SlotEffect] {
+    package mutating func exited(_ ending: SlotExit) -> [SlotEffect] {
         switch state {
         case .idle(.running(let pid)): return [.probe(pid: pid, ending)]
         case .idle: return []
@@ -178,7 +178,7 @@ extension SlotMachine {
     }
 
     /// Handles a confirmed exit.
-    mutating func processEnded(pid: UInt32, _ ending: SlotEnding, now: SlotTime) -> [SlotEffect] {
+    mutating func processEnded(pid: UInt32, _ ending: SlotExit, now: SlotTime) -> [SlotEffect] {
         switch state {
         case .idle(.running(pid)):
             let (rest, effects) = decide(ending, now)
@@ -211,7 +211,7 @@ extension SlotMachine {
     }
 
     /// Applies the restart policy to an exit.
-    mutating func decide(_ ending: SlotEnding, _ now: SlotTime) -> (Rest, [SlotEffect]) {
+    mutating func decide(_ ending: SlotExit, _ now: SlotTime) -> (Rest, [SlotEffect]) {
         var effects: [SlotEffect] = [.withdraw]
         endChecks()
         guard let policy = desired?.slot.service.restart else { return (.waiting, effects) }
@@ -240,7 +240,7 @@ extension SlotMachine {
     static let unknownStatus: UInt32 = 255
 }
 
-extension SlotPast {
+extension PreviousSlotStatus {
     /// A tracker that continues from the reported restart counts.
     fileprivate func tracker(_ policy: RestartPolicy) -> RestartTracker<ContinuousClock.Instant> {
         RestartTracker(policy: policy, restartsInARow: restartsInARow, restarts: restarts)

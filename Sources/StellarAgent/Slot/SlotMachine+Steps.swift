@@ -220,7 +220,7 @@ extension SlotMachine {
         _ run: Run,
         _ running: SlotRunner.Running,
         isAdopted: Bool,
-        _ exit: SlotEnding?,
+        _ exit: SlotExit?,
         _ activity: Activity,
         _ now: SlotTime
     ) -> [SlotEffect] {
@@ -232,7 +232,7 @@ extension SlotMachine {
         _ run: Run,
         _ running: SlotRunner.Running,
         isAdopted: Bool,
-        _ exit: SlotEnding?,
+        _ exit: SlotExit?,
         _ activity: Activity,
         _ now: SlotTime
     ) -> [SlotEffect] {
@@ -244,8 +244,8 @@ extension SlotMachine {
                 restartsInARow: running.restartsInARow,
                 restarts: running.restarts
             )
-        let (age, isNonsense) = now.seconds.subtractingReportingOverflow(since)
-        tracker.started(at: now.instant - .seconds(isNonsense ? 0 : min(max(age, 0), Self.longestAge)))
+        let (age, didOverflow) = now.seconds.subtractingReportingOverflow(since)
+        tracker.started(at: now.instant - .seconds(didOverflow ? 0 : min(max(age, 0), Self.longestAge)))
         self.tracker = tracker
         (status.restarts, status.restartsInARow) = (tracker.restarts, tracker.restartsInARow)
         if running.isDone { show(.stopped, "it has done its work", isOver: true) } else { show(.running) }

@@ -102,10 +102,10 @@ package struct SlotMachine: Sendable {
         /// Removing the outdated or incomplete container.
         case clearing
         case beginning(isNew: Bool)
-        case starting(isNew: Bool, exit: SlotEnding?)
-        case finishing(SlotRunner.Running, isAdopted: Bool, exit: SlotEnding?)
+        case starting(isNew: Bool, exit: SlotExit?)
+        case finishing(SlotRunner.Running, isAdopted: Bool, exit: SlotExit?)
         /// Clearing the journal after the process exited during its startup check.
-        case finishingEnded(SlotFailure, SlotEnding)
+        case finishingEnded(SlotFailure, SlotExit)
         /// Removing a partly created container.
         case undoing(SlotFailure)
         case finishingUndone(SlotFailure)
@@ -158,7 +158,7 @@ package struct DesiredSlot: Sendable, Hashable {
 }
 
 /// The status that this node reported for a replica before the daemon restarted.
-package struct SlotPast: Sendable, Hashable {
+package struct PreviousSlotStatus: Sendable, Hashable {
     /// The process had exited permanently.
     package var isOver: Bool
     var hasFailed: Bool
@@ -176,7 +176,7 @@ package struct SlotPast: Sendable, Hashable {
 }
 
 /// How a process exited.
-package struct SlotEnding: Sendable, Hashable {
+package struct SlotExit: Sendable, Hashable {
     /// The exit status, if known.
     package var status: UInt32?
     /// A phrase for messages, such as `with status 1`.
@@ -205,7 +205,7 @@ extension SlotMachine {
     var isAtRest: Bool { if case .idle(.ended) = state { true } else { false } }
 
     /// Whether a resync must find out how the container's process exited.
-    var needsEnding: Bool {
+    var needsExitStatus: Bool {
         switch state {
         case .idle(.waiting), .idle(.running): true
         default: false

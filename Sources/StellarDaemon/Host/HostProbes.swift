@@ -21,8 +21,8 @@ struct HostProbes: ProbePort {
         try await runtime.imageConfiguration(reference).healthCheck
     }
 
-    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeFinding {
-        let finding: ProbeFinding
+    func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
+        let finding: ProbeResult
         switch (check.probe, address) {
         case (.exec(let command), _): finding = await exec(command, id, check.timeout)
         case (.tcp(let port), let address?): finding = await connect(address, port, check.timeout)
@@ -36,7 +36,7 @@ struct HostProbes: ProbePort {
         return .unhealthy(line.utf8.count <= Self.shownBytes ? line : "…" + line.suffix(Self.shownBytes))
     }
 
-    private func exec(_ command: [String], _ id: ContainerID, _ timeout: Duration) async -> ProbeFinding {
+    private func exec(_ command: [String], _ id: ContainerID, _ timeout: Duration) async -> ProbeResult {
         let result: CommandResult
         do {
             result = try await runtime.run(command, in: id.description, as: Self.commandName, timeout: timeout)
@@ -52,7 +52,7 @@ struct HostProbes: ProbePort {
         }
     }
 
-    private func connect(_ address: IPv4Address, _ port: UInt16, _ timeout: Duration) async -> ProbeFinding {
+    private func connect(_ address: IPv4Address, _ port: UInt16, _ timeout: Duration) async -> ProbeResult {
         do {
             try await ProxyTarget(address: address, port: port).connect(within: timeout)
             return .healthy
@@ -61,8 +61,7 @@ struct HostProbes: ProbePort {
         }
     }
 
-    private func get(_ request: HealthCheck.Request, _ address: IPv4Address, _ timeout: Duration) async -> ProbeFinding
-    {
+    private func get(_ request: HealthCheck.Request, _ address: IPv4Address, _ timeout: Duration) async -> ProbeResult {
         let what = "GET \(request.path) on port \(request.port)"
         var headers = ["Host": "\(address):\(request.port)", "User-Agent": "stellar", "Accept": "*/*"]
         for (name, value) in request.headers {
@@ -96,7 +95,7 @@ struct HostProbes: ProbePort {
         _ address: IPv4Address,
         _ port: UInt16,
         _ timeout: Duration
-    ) async -> ProbeFinding {
+    ) async -> ProbeResult {
         let what = "gRPC health of \(service.isEmpty ? "the server" : service) on port \(port)"
         do {
             let client = RPCClient(address: .tcp(host: "\(address)", port: Int(port)))

@@ -23,7 +23,7 @@ package actor IPAllocator {
     /// The containers whose addresses were confirmed by inspecting the host.
     private var confirmed: Set<String> = []
     private var waitForSubnet: (@Sendable () async throws -> Void)?
-    private let turn = KeyedLock<Int>()
+    private let lock = KeyedLock<Int>()
 
     /// - Parameter store: Its node owns the addresses.
     package init(store: any StorePort, database: Database) {
@@ -50,10 +50,10 @@ package actor IPAllocator {
     /// - Returns: Whether any allocations were dropped.
     @discardableResult
     package func use(_ subnet: IPv4Subnet) async throws -> Bool {
-        try await turn.withUncancelledLock(0) { try await self.useInTurn(subnet) }
+        try await lock.withUncancelledLock(0) { try await self.useLocked(subnet) }
     }
 
-    private func useInTurn(_ subnet: IPv4Subnet) async throws -> Bool {
+    private func useLocked(_ subnet: IPv4Subnet) async throws -> Bool {
         guard pool?.subnet != subnet else { return false }
         let held = pool.map { $0.allocations.map { ($0.id, $0.address) } } ?? stored.map { ($0.key, $0.value) }
         var new = AddressPool(subnet: subnet)
@@ -95,12 +95,12 @@ package actor IPAllocator {
             )
         }
         if !ids.isEmpty { try await waitForSubnet?() }
-        return try await turn.withUncancelledLock(0) {
-            try await self.allocateInTurn(ids, changes: changes, alongside: alongside)
+        return try await lock.withUncancelledLock(0) {
+            try await self.allocateLocked(ids, changes: changes, alongside: alongside)
         }
     }
 
-    private func allocateInTurn(
+    private func allocateLocked(
         _ ids: [String],
         changes: [StoreChange],
         alongside: @escaping @Sendable (Connection) throws -> Void
@@ -139,10 +139,10 @@ package actor IPAllocator {
     /// outside the subnet or conflicts with one that was already confirmed.
     package func keep(_ address: IPv4Address, of id: String, node: String) async throws {
         guard node == self.node else { return }
-        try await turn.withUncancelledLock(0) { try await self.keepInTurn(address, of: id) }
+        try await lock.withUncancelledLock(0) { try await self.keepLocked(address, of: id) }
     }
 
-    private func keepInTurn(_ address: IPv4Address, of id: String) async throws {
+    private func keepLocked(_ address: IPv4Address, of id: String) async throws {
         guard self.address(of: id, node: node) != address else {
             confirmed.insert(id)
             return
@@ -176,10 +176,10 @@ package actor IPAllocator {
 
     /// Frees a container's address, if it has one.
     package func release(_ id: String, node: String) async throws {
-        try await turn.withUncancelledLock(0) { try await self.releaseInTurn(id, node: node) }
+        try await lock.withUncancelledLock(0) { try await self.releaseLocked(id, node: node) }
     }
 
-    private func releaseInTurn(_ id: String, node: String) async throws {
+    private func releaseLocked(_ id: String, node: String) async throws {
         guard address(of: id, node: node) != nil else { return }
         let key = key(id)
         try await database.write(durability: .lazy) { try Buckets($0).remove(key, in: StoreBucket.network) }

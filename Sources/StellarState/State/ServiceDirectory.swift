@@ -49,7 +49,7 @@ package struct Replica: Sendable, Hashable {
 package final class ServiceDirectory: Sendable {
     private struct State {
         /// The records that users added, by name in lower case.
-        var made: [String: [Record]] = [:]
+        var userRecords: [String: [Record]] = [:]
         /// The replicas of every node, including this one.
         var replicas: [String: [ContainerID: Replica]] = [:]
         /// Nodes that are down. Their replicas are not served.
@@ -252,7 +252,7 @@ package final class ServiceDirectory: Sendable {
     package func load() -> [String] {
         loadSubnets()
         let names = store.keys(in: Tables.dnsRecords)
-        let gone = state.withLock { Set($0.made.keys) }.subtracting(names.map { $0.lowercased() })
+        let gone = state.withLock { Set($0.userRecords.keys) }.subtracting(names.map { $0.lowercased() })
         for name in gone { refresh(name) }
         return names.filter { !refresh($0) }
     }
@@ -284,7 +284,7 @@ package final class ServiceDirectory: Sendable {
         state.withLock { state in
             // Read inside the lock, so that concurrent calls cannot leave the older value in place.
             let records = store.get(name, from: Tables.dnsRecords)
-            state.made[name.lowercased()] = records
+            state.userRecords[name.lowercased()] = records
             zone.change { _ = $0.set(records ?? [], of: .name(name.lowercased())) }
             return records != nil || !store.contains(name, in: Tables.dnsRecords)
         }
@@ -303,8 +303,8 @@ package final class ServiceDirectory: Sendable {
     /// - Throws: FailedPrecondition for a replica's name, whose records exist as long as the replica does.
     package func remove(_ type: Record.Kind?, name: String) async throws {
         let key = name.lowercased()
-        let (made, isReplica) = state.withLock { ($0.made[key], Self.ofReplicas($0)[key] != nil) }
-        guard let made else {
+        let (userRecords, isReplica) = state.withLock { ($0.userRecords[key], Self.ofReplicas($0)[key] != nil) }
+        guard let userRecords else {
             guard !isReplica else {
                 throw NameserverError(
                     .failedPrecondition,
@@ -313,7 +313,7 @@ package final class ServiceDirectory: Sendable {
             }
             return
         }
-        try await replace(name, with: type.map { type in made.filter { $0.type != type } } ?? [])
+        try await replace(name, with: type.map { type in userRecords.filter { $0.type != type } } ?? [])
     }
 
     // MARK: Lists
@@ -321,14 +321,16 @@ package final class ServiceDirectory: Sendable {
     /// All records, sorted by name.
     package func records() -> [Record] {
         state.withLock { state in
-            state.made.merging(Self.ofReplicas(state)) { made, _ in made }.sorted { $0.key < $1.key }.flatMap(\.value)
+            state.userRecords.merging(Self.ofReplicas(state)) { userRecords, _ in userRecords }.sorted {
+                $0.key < $1.key
+            }.flatMap(\.value)
         }
     }
 
     /// The records of this name, ignoring case.
     package func records(of name: String) -> [Record] {
         let key = name.lowercased()
-        return state.withLock { $0.made[key] ?? Self.ofReplicas($0)[key] ?? [] }
+        return state.withLock { $0.userRecords[key] ?? Self.ofReplicas($0)[key] ?? [] }
     }
 
     private static func ofReplicas(_ state: State) -> [String: [Record]] {

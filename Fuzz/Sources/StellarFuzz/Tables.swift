@@ -1,0 +1,24 @@
+@testable import StellarState
+@testable import StellarStore
+
+/// One record as `KEY VALUE`. It is decoded as a row of several tables, and a decoded row must survive being written again.
+@Sendable func fuzzTables(_ input: [UInt8]) {
+    let parts = input.split(separator: UInt8(ascii: " "), maxSplits: 1)
+    let keyText = String(decoding: parts.first ?? [], as: UTF8.self)
+    let value = parts.dropFirst().first.map(Array.init)
+
+    func check<Key, Value>(_ table: Table<Key, Value>) {
+        let key = StoreKey(table.layout.bucket, table.layout.prefix + keyText)
+        guard let row = table.row(StoreEntry(key, value, stamp: .zero, origin: "a")) else { return }
+        let change = table.put(row.value, at: row.key)
+        let again = table.row(StoreEntry(change.key, change.value, stamp: .zero, origin: "a"))
+        require(again != nil, "a row that was written can be read")
+    }
+    check(Tables.replicas)
+    check(Tables.volumes)
+    check(Tables.nodeNetwork)
+    check(Tables.subnets)
+    check(Tables.routes)
+    check(Tables.dnsRecords)
+    check(Tables.credentials)
+}
