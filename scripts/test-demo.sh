@@ -44,9 +44,9 @@ check() {
 state() (
     set +e
     for process in /proc/[0-9]*; do
-        # Skips the shells of this script, and processes that end at this moment.
+        # Skips this script, the commands of this pipeline, and processes that end at this moment.
         process=$(tr '\0' ' ' < "$process/cmdline" 2> /dev/null) || continue
-        case $process in "" | *test-demo.sh* | tr\ *) ;; *) echo "process $process" ;; esac
+        case $process in "" | *test-demo.sh* | tr\ * | "sort ") ;; *) echo "process $process" ;; esac
     done
     awk '{print "mount", $2}' /proc/mounts
     find /run -mindepth 1 | sed 's/^/file /'

@@ -110,7 +110,7 @@ struct AppWriter {
         if desired.rollbackReason != previous.rollbackReason, !desired.rollbackReason.isEmpty {
             events.add(name, "goes back to the version before: \(desired.rollbackReason)")
         } else if desired.rollout == nil {
-            events.add(name, "all replicas have the new version")
+            events.add(name, desired.rollbackReason.isEmpty ? "all replicas have the new version" : "was rolled back")
         } else if let rollout = desired.rollout, rollout.state != before.state {
             events.add(
                 name,

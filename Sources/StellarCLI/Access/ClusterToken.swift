@@ -56,7 +56,8 @@ func lifetime(_ text: String?) throws -> Duration? {
     guard let text else { return nil }
     // Go's duration syntax has no unit for days, but lifetimes are often given in days.
     let days = text.hasSuffix("d") ? Int64(text.dropLast()) : nil
-    let lifetime = days.flatMap { $0 < 100_000 ? Duration.seconds($0 * 86_400) : nil } ?? GoDuration.parse(text)
+    let lifetime =
+        days.flatMap { (1..<100_000).contains($0) ? Duration.seconds($0 * 86_400) : nil } ?? GoDuration.parse(text)
     guard let lifetime, lifetime >= .seconds(1) else {
         throw ValidationError("--ttl \(text): not a duration such as 90d, 12h or 30m")
     }
