@@ -96,6 +96,10 @@ package struct LocalNode: LocalAppNode {
 
     package func recover() async throws { try await reconciler.recover() }
 
+    package func checkAddresses(for slots: [Slot]) async throws {
+        try await reconciler.addresses.checkRoom(for: slots.filter(\.service.network).map(\.id.description))
+    }
+
     package func holding<Result: Sendable>(
         _ app: String,
         _ body: @Sendable () async throws -> Result

@@ -82,7 +82,7 @@ extension Reconciler {
         let operations = Dictionary(new.map { ($0.id, SlotOperation.create) }, uniquingKeysWith: { first, _ in first })
         let ids = new.filter(\.service.network).map(\.id.description).sorted()
         do {
-            _ = try await addresses.allocate(ids, node: node.id, changes: []) {
+            _ = try await addresses.allocate(ids, node: node.id) {
                 try SlotJournal.begin(operations, $0)
             }
             journaled(operations.filter { machines[$0.key]?.journal == nil })

@@ -42,8 +42,10 @@ struct ContainerSecurityTests {
                 #expect(try await node.exec(id, "sh", "-c", "for port in 80 8080; do \(ask); done").output == "80\n")
                 // Without raw packets and other addresses, it cannot answer for a neighbour or the nameserver.
                 for attack in ["arping -c 1 -U -I eth0 \(target)", "ip address add \(target)/32 dev eth0"] {
-                    let result = try await node.exec(id, "sh", "-c", attack + " 2>&1")
-                    #expect(result.status != 0 && result.output.contains("permi"), "\(result)")
+                    // The shell checks the message, because ctr can lose the output of a command that exits at once.
+                    let script = #"text=$(\#(attack) 2>&1) && exit 9; echo "$text"; echo "$text" | grep -q permi"#
+                    let result = try await node.exec(id, "sh", "-c", script)
+                    #expect(result.status == 0, "\(attack): \(result)")
                 }
                 #expect(try await node.exec(id, "sh", "-c", "find / -xdev -type s; ls /run/stellar").output.isEmpty)
             }

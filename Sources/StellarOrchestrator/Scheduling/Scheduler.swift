@@ -37,8 +37,10 @@ struct Scheduler {
             if input.nodes.isEmpty, let error = excluded[context.node.id] { throw error }
             let desired = try place(input)
             try await checkPorts(of: desired, since: previous)
-            for step in AppPlan(from: previous, to: desired).steps
-            where step.action == .create || step.action == .replace {
+            let starts = AppPlan(from: previous, to: desired).steps.filter {
+                $0.action == .create || $0.action == .replace
+            }
+            for step in starts {
                 progress(SlotProgress(id: step.slot.id, node: step.node, state: .waiting))
             }
             let candidates = nodes.filter { $0.isAvailable && excluded[$0.id] == nil }
@@ -74,7 +76,9 @@ struct Scheduler {
             }
             let known = imagesWithVolumes.union(desired.imagesWithVolumes)
             for case (_, .done(let images)) in pulls { imagesWithVolumes.formUnion(images) }
-            if imagesWithVolumes.isSubset(of: known) { return desired }
+            guard imagesWithVolumes.isSubset(of: known) else { continue }
+            try await context.agent.checkAddresses(for: starts.filter { $0.node == context.node.id }.map(\.slot))
+            return desired
         }
     }
 

@@ -36,6 +36,8 @@ package protocol LocalAppNode: AppNode {
     ///
     /// - Throws: if containerd is unavailable.
     func recover() async throws
+    /// Throws if this node's subnet has no addresses left for these replicas.
+    func checkAddresses(for slots: [Slot]) async throws
     /// Runs `body` while the agent does not reconcile the app in the background, so that a command sees every step and failure.
     func holding<Result: Sendable>(_ app: String, _ body: @Sendable () async throws -> Result) async rethrows -> Result
     /// Replaces the container of a replica with a new one.

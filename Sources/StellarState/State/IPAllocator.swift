@@ -1,7 +1,7 @@
 package import StellarCore
 import StellarNet
 package import StellarStorage
-package import StellarStore
+import StellarStore
 import StellarSystem
 import Synchronization
 
@@ -75,19 +75,14 @@ package actor IPAllocator {
         return !dropped.isEmpty
     }
 
-    /// Returns the containers' addresses, allocating any that are missing.
-    package func allocate(_ ids: [String], node: String) async throws -> [String: IPv4Address] {
-        try await allocate(ids, node: node, changes: []) { _ in }.addresses
-    }
-
-    /// Returns the containers' addresses, allocating any that are missing. They are written in one transaction with
-    /// `changes` and `alongside`. Waits a limited time for the node's subnet.
+    /// Returns the containers' addresses, allocating any that are missing. Waits a limited time for the node's subnet.
+    ///
+    /// - Parameter alongside: Writes to local tables in the same transaction.
     package func allocate(
         _ ids: [String],
         node: String,
-        changes: [StoreChange],
-        alongside: @escaping @Sendable (Connection) throws -> Void
-    ) async throws -> (addresses: [String: IPv4Address], entries: [StoreEntry]) {
+        alongside: (@Sendable (Connection) throws -> Void)? = nil
+    ) async throws -> [String: IPv4Address] {
         guard node == self.node else {
             throw AddressError(
                 .failedPrecondition,
@@ -95,16 +90,31 @@ package actor IPAllocator {
             )
         }
         if !ids.isEmpty { try await waitForSubnet?() }
-        return try await lock.withUncancelledLock(0) {
-            try await self.allocateLocked(ids, changes: changes, alongside: alongside)
-        }
+        return try await lock.withUncancelledLock(0) { try await self.allocateLocked(ids, alongside: alongside) }
+    }
+
+    /// Throws the error that allocating these addresses would throw, but allocates nothing.
+    package func checkRoom(for ids: [String]) async throws {
+        if !ids.isEmpty { try await waitForSubnet?() }
+        _ = try plan(ids)
     }
 
     private func allocateLocked(
         _ ids: [String],
-        changes: [StoreChange],
-        alongside: @escaping @Sendable (Connection) throws -> Void
-    ) async throws -> (addresses: [String: IPv4Address], entries: [StoreEntry]) {
+        alongside: (@Sendable (Connection) throws -> Void)?
+    ) async throws -> [String: IPv4Address] {
+        let (after, addresses, rows) = try plan(ids)
+        try await store.write([]) { connection in
+            for row in rows { try Buckets(connection).set(row.key, in: StoreBucket.network, to: row.value) }
+            try alongside?(connection)
+        }
+        pool = after
+        return addresses
+    }
+
+    /// Allocates from a copy of the pool, and returns it with the addresses and the database rows to add.
+    private func plan(_ ids: [String]) throws -> (AddressPool?, [String: IPv4Address], [(key: String, value: [UInt8])])
+    {
         var after = pool
         var addresses: [String: IPv4Address] = [:]
         var new: [(key: String, value: [UInt8])] = []
@@ -126,13 +136,7 @@ package actor IPAllocator {
                 )
             }
         }
-        let rows = new
-        let entries = try await store.write(changes) { connection in
-            for row in rows { try Buckets(connection).set(row.key, in: StoreBucket.network, to: row.value) }
-            try alongside(connection)
-        }
-        pool = after
-        return (addresses, entries)
+        return (after, addresses, new)
     }
 
     /// Records an address that a container is actually using, overriding the database. The address is ignored if it is
