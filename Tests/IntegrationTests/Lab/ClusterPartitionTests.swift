@@ -3,11 +3,11 @@ import Testing
 
 /// An isolated node must not undo an outcome that was reported to the user. `PartitionTests` simulates more variants.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
-struct AppPartitionFaultTests {
+struct ClusterPartitionTests {
     /// Version 2 of `web` is healthy only while it can fetch a file from `db`, and exits if it is told to give up.
     private func app(_ image: String, version: Int, databaseOn nodes: [StellarCluster.Node]) -> String {
         let check = #"""
-            "health_check": {"command": ["wget", "-qO-", "-T", "2", "http://shop.db.stellar:8080/ready"],
+            "health_check": {"command": ["wget", "-qO-", "http://shop.db.stellar:8080/ready"],
                              "interval": "1s", "start_period": "1h"},
             """#
         return """
