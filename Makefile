@@ -17,7 +17,7 @@ help:
 	@echo 'make demo-clean  removes everything that make demo made'
 	@echo 'make lab         starts a cluster of N=3 hosts on this machine, for hands-on use (root)'
 	@echo 'make lab-clean   removes it'
-	@echo 'make test-unit   runs the unit tests, in under two minutes once built'
+	@echo 'make test-unit   runs the unit tests, in about two minutes once built'
 	@echo 'make test        runs every test, on real containerd, CNI and registry (root)'
 	@echo 'make soak        runs the fault tests in their long form: SOAK=10 (minutes for each random one; root)'
 	@echo 'make bench       measures speed and size, as ratios against peers in the same run (root)'
