@@ -6,7 +6,7 @@ import StellarStore
 
 /// Follows the desired state of apps. The agent never writes it.
 extension Reconciler {
-    /// The disk has these operations.
+    /// Tells the state machines which operations are in the journal.
     func journaled(_ operations: [ContainerID: SlotOperation]) {
         for (id, operation) in operations {
             ensureMachine(id)
@@ -14,18 +14,18 @@ extension Reconciler {
         }
     }
 
-    /// Applies the newest record of an app to this node's slots. Nothing of the host is touched.
+    /// Passes an app's desired state to this node's state machines, without changing the host.
     package func apply(_ name: String) {
         let book = book.current
-        // What nobody can decode changes nothing, and is not applied: it may be explained yet.
+        // Leave the replicas as they are until a record arrives that this release can decode.
         guard book.undecodable[name] == nil else { return }
         guard applied[name] != book.versions[name] || book.apps[name] == nil else { return }
-        // The record of an app that is gone may come back as it was.
+        // Forget the version of a missing app, because another node may restore that same version.
         applied[name] = book.apps[name] == nil ? nil : book.versions[name]
         directory.setServices(book.apps[name]?.services.map(\.name) ?? [], of: name)
         let slots = book.apps[name]?.slots(on: node.id) ?? []
         let gone = Set(known(of: name).map(\.id)).subtracting(slots.map(\.id))
-        // During a rollout, replicas of one service have different forms.
+        // During a rollout, replicas of one service have different specs.
         var hashes: [Service: SpecificationHash] = [:]
         for slot in slots {
             let hash = hashes[slot.service] ?? SpecificationHash(of: slot.service)
@@ -40,7 +40,7 @@ extension Reconciler {
         machines.values.compactMap { $0.id.app == app ? $0.desired?.slot : nil }
     }
 
-    /// Applies the records of apps that changed, and brings them about.
+    /// Applies the changed apps, and reconciles their replicas in the background.
     func bookChanged(_ names: Set<String>) {
         for name in names.sorted() {
             apply(name)
@@ -48,7 +48,7 @@ extension Reconciler {
         }
     }
 
-    /// Runs a command about an app: the command brings about what newer records of the app say meanwhile.
+    /// Defers background reconciliation of an app while `body` runs, so that a command sees every step.
     package func holding<Result: Sendable>(
         _ name: String,
         _ body: @Sendable () async throws -> Result

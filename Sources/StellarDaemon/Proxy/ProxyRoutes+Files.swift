@@ -36,7 +36,7 @@ extension ProxyRoutes {
 }
 
 extension ProxyRoutes.Place {
-    /// What the proxy's configuration calls the route. An app that could choose a path with the key of another app's route would get
-    /// its requests.
+    /// The route's id in the proxy's configuration. It is a cryptographic hash, because an app that could make its id
+    /// collide with another app's would receive that app's requests.
     var key: String { String("\(ContentDigest.sha256(Array(description.utf8)))".suffix(32)) }
 }

@@ -2,7 +2,7 @@ import Synchronization
 
 /// Collects this node's current problems from the subsystems that register with it.
 package final class Problems: Sendable {
-    /// What a problem affects.
+    /// The scope of a problem.
     package enum Area: Sendable, Hashable {
         /// Problems that affect containers. They are shown as warnings to users who deploy an app.
         case containers

@@ -66,7 +66,7 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
     }
 }
 
-/// Where a table is stored, and the rules that apply to all of its records.
+/// A table's bucket and key prefix, with its ownership and restore policy.
 package struct TableLayout: Sendable {
     /// Who the records belong to.
     enum Owner: Sendable {
@@ -78,7 +78,7 @@ package struct TableLayout: Sendable {
         case clients
     }
 
-    /// What restoring a backup does to the table.
+    /// The table's policy for restoring a backup.
     enum Restore: Sendable {
         case never
         /// Adds the records that are missing, and keeps the existing ones.
