@@ -68,7 +68,7 @@ package struct LocalNode: LocalAppNode {
         _ occasion: Occasion,
         _ progress: @escaping ProgressHandler
     ) async throws -> AppOutcome {
-        let (name, cache, sent) = (records.app, reconciler.book, records.version)
+        let (name, cache, sent) = (records.app, reconciler.cache, records.version)
         cache.refresh(name)
         await reconciler.apply(name)
         if let reason = cache.current.undecodable[name] {

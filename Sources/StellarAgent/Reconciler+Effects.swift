@@ -172,14 +172,14 @@ extension Reconciler {
         }
         var observation = SlotObservation(container: container)
         let report = store.report(of: slot.id, on: node.id)
-        if let (fact, time) = report, let task = container?.task,
-            fact.pid == task.pid && fact.startedAt > 0
-                || fact.isOlder(than: task) && fact.specification == container?.specification
+        if let (status, time) = report, let task = container?.task,
+            status.pid == task.pid && status.startedAt > 0
+                || status.isOlder(than: task) && status.specification == container?.specification
         {
-            observation.startedAt = fact.pid == task.pid ? fact.startedAt : time
-            let past = PreviousSlotStatus(fact, at: time, task)
+            observation.startedAt = status.pid == task.pid ? status.startedAt : time
+            let past = PreviousSlotStatus(status, at: time, task)
             (observation.restarts, observation.restartsInARow) = (past.restarts, past.restartsInARow)
-            if case .known(let health) = fact.health { observation.health = health }
+            if case .known(let health) = status.health { observation.health = health }
         }
         if container?.task?.isAlive == true { observation.check = await runner.healthCheck(slot.service) }
         // Starting the process is the last step, so the network only needs checking if a crash interrupted the start.

@@ -16,14 +16,14 @@ extension Reconciler {
 
     /// Passes an app's desired state to this node's state machines, without changing the host.
     package func apply(_ name: String) {
-        let book = book.current
+        let cache = cache.current
         // Leave the replicas as they are until a record arrives that this release can decode.
-        guard book.undecodable[name] == nil else { return }
-        guard applied[name] != book.versions[name] || book.apps[name] == nil else { return }
+        guard cache.undecodable[name] == nil else { return }
+        guard applied[name] != cache.versions[name] || cache.apps[name] == nil else { return }
         // Forget the version of a missing app, because another node may restore that same version.
-        applied[name] = book.apps[name] == nil ? nil : book.versions[name]
-        directory.setServices(book.apps[name]?.services.map(\.name) ?? [], of: name)
-        let slots = book.apps[name]?.slots(on: node.id) ?? []
+        applied[name] = cache.apps[name] == nil ? nil : cache.versions[name]
+        directory.setServices(cache.apps[name]?.services.map(\.name) ?? [], of: name)
+        let slots = cache.apps[name]?.slots(on: node.id) ?? []
         let gone = Set(known(of: name).map(\.id)).subtracting(slots.map(\.id))
         // During a rollout, replicas of one service have different specs.
         var hashes: [Service: SpecificationHash] = [:]
@@ -41,7 +41,7 @@ extension Reconciler {
     }
 
     /// Applies the changed apps, and reconciles their replicas in the background.
-    func bookChanged(_ names: Set<String>) {
+    func cacheChanged(_ names: Set<String>) {
         for name in names.sorted() {
             apply(name)
             reconcileInBackground(name)

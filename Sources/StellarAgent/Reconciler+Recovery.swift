@@ -69,7 +69,7 @@ extension Reconciler {
         strays.formUnion(try await runner.files.ids())
         strays.formUnion(await addresses.ids(node: node.id))
         // Keep the containers of apps whose records cannot be decoded: a newer release may have written them.
-        let undecodable = book.current.undecodable
+        let undecodable = cache.current.undecodable
         return strays.subtracting(slots.map(\.id.description)).filter { id in
             ContainerID(id).map { undecodable[$0.app] == nil } ?? true
         }

@@ -98,24 +98,24 @@ extension PreviousSlotStatus {
     /// - Parameters:
     ///   - time: When the status was reported, in seconds since 1970.
     ///   - process: The container's most recent process, if it has had one.
-    init(_ fact: ReplicaStatus, at time: Int64, _ process: ObservedTask?) {
+    init(_ status: ReplicaStatus, at time: Int64, _ process: ObservedTask?) {
         func count(_ reported: Int) -> Int { min(max(reported, 0), Self.mostRestarts) }
-        let isNew = fact.isOlder(than: process)
-        let start = !isNew ? fact.startedAt : fact.state == .known(.restarting) ? fact.nextTry ?? time : time
+        let isNew = status.isOlder(than: process)
+        let start = !isNew ? status.startedAt : status.state == .known(.restarting) ? status.nextTry ?? time : time
         let exitedAt = process?.exitedAt
         let (seconds, didOverflow) = (exitedAt ?? 0).subtractingReportingOverflow(start)
-        let hasRun = exitedAt != nil && !didOverflow && (isNew || fact.state == .known(.running))
+        let hasRun = exitedAt != nil && !didOverflow && (isNew || status.state == .known(.running))
         let run = hasRun ? Duration.seconds(min(max(seconds, 0), 86_400)) : nil
         self.init(
-            isOver: fact.isOver ?? false,
-            hasFailed: fact.state == .known(.failed),
-            restartsInARow: count(fact.restartsInARow ?? 0),
-            restarts: count(fact.restarts),
-            reason: fact.reason,
-            output: fact.output ?? [],
-            nextTry: fact.nextTry ?? 0,
+            isOver: status.isOver ?? false,
+            hasFailed: status.state == .known(.failed),
+            restartsInARow: count(status.restartsInARow ?? 0),
+            restarts: count(status.restarts),
+            reason: status.reason,
+            output: status.output ?? [],
+            nextTry: status.nextTry ?? 0,
             run: run,
-            specification: fact.specification
+            specification: status.specification
         )
     }
 }

@@ -27,7 +27,7 @@ package actor Reconciler {
 
     package nonisolated let node: Node
     package nonisolated let runner: SlotRunner
-    package nonisolated let book: LiveAppCache
+    package nonisolated let cache: LiveAppCache
     let slotJournal: SlotJournal
     package nonisolated let addresses: IPAllocator
     package nonisolated let directory: ServiceDirectory
@@ -67,7 +67,7 @@ package actor Reconciler {
     package init(
         node: Node,
         runner: SlotRunner,
-        book: LiveAppCache,
+        cache: LiveAppCache,
         journal: SlotJournal,
         addresses: IPAllocator,
         directory: ServiceDirectory,
@@ -79,7 +79,7 @@ package actor Reconciler {
         logger: Logger
     ) {
         self.node = node
-        self.book = book
+        self.cache = cache
         slotJournal = journal
         self.addresses = addresses
         self.directory = directory
@@ -94,15 +94,15 @@ package actor Reconciler {
         (statusChangeFeed, statusSignal) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
-    package nonisolated var store: any StorePort { book.store }
+    package nonisolated var store: any StorePort { cache.store }
     package nonisolated func awaitsOthers() async -> Bool { await cluster.awaitsOthers() }
     package nonisolated var now: SlotTime { SlotTime(clock) }
 
     /// Loads the desired state and the journal, without changing the host.
     package func load() async throws {
-        book.load()
+        cache.load()
         journaled(try await slotJournal.load())
-        for name in book.current.versions.keys.sorted() { apply(name) }
+        for name in cache.current.versions.keys.sorted() { apply(name) }
         pending = []
     }
 
@@ -129,7 +129,7 @@ package actor Reconciler {
 
     /// Runs queued jobs, handles containerd events and resyncs every ``period``, until cancelled.
     package func run(events: some AsyncSequence<RuntimeSignal, Never> & Sendable) async {
-        let (queue, book, changes, clock) = (queue, book, book.changes(), clock)
+        let (queue, cache, changes, clock) = (queue, cache, cache.changes(), clock)
         let resyncTimer = Controller(
             failure: "cannot check the containers",
             interval: Self.period,
@@ -139,9 +139,9 @@ package actor Reconciler {
         await withDiscardingTaskGroup { group in
             group.addTask { await queue.run() }
             group.addTask { [weak self] in
-                for await names in changes { await self?.bookChanged(names) }
+                for await names in changes { await self?.cacheChanged(names) }
             }
-            group.addTask { await book.run() }
+            group.addTask { await cache.run() }
             group.addTask { [leases] in await leases.run { [weak self] in await self?.leaseLost($0) } }
             group.addTask { [weak self] in
                 for await event in events { await self?.handle(event) }
@@ -189,7 +189,7 @@ package actor Reconciler {
             let hasStopped = container?.task?.isAlive != true && machines[id]?.needsExitStatus == true
             let ended = hasStopped ? container?.task.map { ending($0.exitStatus, id) } : nil
             let report = hasStopped ? store.report(of: id, on: node.id) : nil
-            let past = report.map { PreviousSlotStatus($0.fact, at: $0.time, container?.task) }
+            let past = report.map { PreviousSlotStatus($0.status, at: $0.time, container?.task) }
             send(id) { $0.passed(container, ended, past: past, now: now) }
         }
     }

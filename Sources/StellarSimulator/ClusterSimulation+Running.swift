@@ -15,7 +15,7 @@ extension ClusterSimulation {
                 gossip.runNextEvent()
             }
             runJobs()
-            compareBooks()
+            compareCaches()
         }
         gossip.advance(to: end)
     }
@@ -24,12 +24,12 @@ extension ClusterSimulation {
     private static let comparisonInterval: Int64 = 2_000_000_000
 
     /// Periodically checks each daemon's app cache against its store, even while faults are active.
-    private func compareBooks() {
+    private func compareCaches() {
         guard time >= nextComparison else { return }
         nextComparison = time + Self.comparisonInterval
-        let found = up.flatMap { index in lives[index]?.daemon.map { bookDifferences(index, $0) } ?? [] }
-        ledger.add(found.filter { bookDifferences.contains($0.detail) })
-        bookDifferences = Set(found.map(\.detail))
+        let found = up.flatMap { index in lives[index]?.daemon.map { cacheDifferences(index, $0) } ?? [] }
+        ledger.add(found.filter { cacheDifferences.contains($0.detail) })
+        cacheDifferences = Set(found.map(\.detail))
     }
 
     /// Runs until a condition holds, checking it every `step`.

@@ -67,9 +67,9 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
 
     /// The simulated time, in nanoseconds since the start.
     var time: Int64 { gossip.time }
-    /// When to next check the app caches against their stores. `bookDifferences` holds the last check's mismatches.
+    /// When to next check the app caches against their stores. `cacheDifferences` holds the last check's mismatches.
     var nextComparison: Int64 = 0
-    var bookDifferences: Set<String> = []
+    var cacheDifferences: Set<String> = []
 
     func draw() -> UInt64 { gossip.draw() }
 

@@ -69,7 +69,7 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             ),
             leases: Leases(
                 own: own.id,
-                book: leases,
+                table: leases,
                 others: SimulatedLeases(life: life, cluster: cluster),
                 nodes: { Set(store.machines) },
                 clock: clock,

@@ -64,7 +64,7 @@ extension ClusterSimulation {
     /// Whether the given node considers a replica run-once. Nodes can disagree while a newer command is propagating.
     func runsOnce(_ id: String, as index: Int) -> Bool {
         guard let id = ContainerID(id), let daemon = lives[index]?.daemon else { return false }
-        return daemon.reconciler.book.current.serviceThatRunsOnce(id) != nil
+        return daemon.reconciler.cache.current.serviceThatRunsOnce(id) != nil
     }
 
     /// Nanoseconds that a daemon has after an outage to notice that it lost a lease and to stop the replica.

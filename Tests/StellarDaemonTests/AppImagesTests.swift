@@ -85,7 +85,7 @@ import Testing
                 #expect(log.words.isEmpty == (isInRegistry || policy != nil))
             } catch let error as AppError {
                 #expect(push == nil && error.code == .notFound && error.message.contains(Self.image), "\(error)")
-                #expect(try nodes["n1"].store.pendingCommands(on: ["n1"], nodes["n1"].reconciler.book.current).isEmpty)
+                #expect(try nodes["n1"].store.pendingCommands(on: ["n1"], nodes["n1"].reconciler.cache.current).isEmpty)
             }
         }
     }

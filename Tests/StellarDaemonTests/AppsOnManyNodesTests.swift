@@ -56,7 +56,7 @@ struct AppsOnManyNodesTests {
             #expect(try await nodes["n2"].apps.plan(plan).map(\.action).contains("create"))
             try await nodes["n2"].apps.scale("demo", to: 2) { _ in }
             for name in ["n1", "n2"] {
-                let desired = try #require(nodes[name].reconciler.book.current.apps["demo"])
+                let desired = try #require(nodes[name].reconciler.cache.current.apps["demo"])
                 #expect(desired.app.services[0].process.args == ["run", "faster"])
                 #expect(desired.app.services[0].replicas == 2)
             }
@@ -321,7 +321,7 @@ struct AppsOnManyNodesTests {
             let nextYear = StoreStamp(milliseconds: entry.stamp.milliseconds + 370 * 86_400_000, counter: 0)
             try await node.store.take([StoreEntry(entry.key, entry.value, stamp: nextYear, origin: "n9")])
             try await eventually("it has the later record") {
-                node.reconciler.book.current.versions["demo"]?.command.origin == "n9" ? true : nil
+                node.reconciler.cache.current.versions["demo"]?.command.origin == "n9" ? true : nil
             }
             let lines = try await node.view.why("demo")
             #expect(lines.contains { $0.contains("1 year from now") }, "\(lines)")
@@ -472,7 +472,7 @@ struct AppsOnManyNodesTests {
                 store: first.store,
                 directory: first.directory,
                 gossip: gossip,
-                book: first.reconciler.book,
+                cache: first.reconciler.cache,
                 setUnreachable: { _ in }
             )
             names.readAll()
@@ -518,7 +518,7 @@ struct AppsOnManyNodesTests {
                     store: first.store,
                     directory: first.directory,
                     gossip: FakeGossip([member]),
-                    book: first.reconciler.book,
+                    cache: first.reconciler.cache,
                     setUnreachable: { #expect($0.map(\.description) == (responding == nil ? ["172.16.4.0/22"] : [])) },
                     probe: { $0 == responding ? .refused : .noResponse }
                 )

@@ -232,7 +232,7 @@ struct AppsOnNodesFaultTests {
             try await nodes["n3"].store.write([StoreChange(StoreBucket.apps, "demo", Array("{}".utf8))])
             try await nodes.exchangeAll()
             try await eventually("it has arrived") {
-                try nodes["n1"].reconciler.book.current.undecodable["demo"] != nil ? true : nil
+                try nodes["n1"].reconciler.cache.current.undecodable["demo"] != nil ? true : nil
             }
             for command in ["create", "scale", "delete.one"] {
                 let error = await #expect(throws: AppError.self) {

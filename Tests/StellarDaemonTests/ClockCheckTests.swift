@@ -32,7 +32,7 @@ struct ClockCheckTests {
 
 /// Nodes that learn from the store that a dead node was forgotten.
 struct ForgottenNodesTests {
-    @Test func onlyDeadNodesWithoutFactsAreForgotten() async throws {
+    @Test func onlyDeadNodesWithoutStatusAreForgotten() async throws {
         try await FakeStoreNetwork.with(["a"]) { _, stores in
             let store = try #require(stores["a"])
             let names = ["alive", "dead", "left", "known", "new"]

@@ -72,7 +72,7 @@ struct FakeDaemon: Sendable {
             ),
             leases: Leases(
                 own: node.id,
-                book: LeaseTable { _ in },
+                table: LeaseTable { _ in },
                 others: NoOtherNodes(),
                 nodes: { [] },
                 logger: logger

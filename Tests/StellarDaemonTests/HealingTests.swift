@@ -29,7 +29,7 @@ struct HealingTests {
     }
 
     private func desired(_ nodes: FakeNodes, _ node: String = "n1") throws -> DesiredApp {
-        try #require(try nodes[node].reconciler.book.current.apps["demo"])
+        try #require(try nodes[node].reconciler.cache.current.apps["demo"])
     }
 
     @Test func replicasOfALostNodeRunElsewhereUntilItIsBack() async throws {
@@ -85,7 +85,7 @@ struct HealingTests {
             try await nodes[kind == 2 ? "n1" : "n2"].apps.create(app) { _ in }
             #expect(nodes.running == ["n2": ["demo.web.0"]])
             try await eventually("another node knows it") {
-                try nodes["n1"].reconciler.book.current.apps["demo"].map { _ in true }
+                try nodes["n1"].reconciler.cache.current.apps["demo"].map { _ in true }
             }
             nodes.takeDown("n2")
             try await Task.sleep(for: .seconds(3))

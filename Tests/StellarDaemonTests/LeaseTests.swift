@@ -100,19 +100,21 @@ import Testing
 
     /// Other nodes that can be cut off.
     private final class Others: LeasePort {
-        let books = [LeaseTable { _ in }, LeaseTable { _ in }]
+        let tables = [LeaseTable { _ in }, LeaseTable { _ in }]
         let isCut = Mutex(false)
 
         func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
             guard !isCut.withLock({ $0 }) else { return [:] }
-            return ["b": books[0].claim(claims, by: "a", sent: sent), "c": books[1].claim(claims, by: "a", sent: sent)]
+            return [
+                "b": tables[0].claim(claims, by: "a", sent: sent), "c": tables[1].claim(claims, by: "a", sent: sent),
+            ]
         }
     }
 
     private static func leases(_ others: Others) -> Leases {
         Leases(
             own: "a",
-            book: LeaseTable { _ in },
+            table: LeaseTable { _ in },
             others: others,
             nodes: { ["a", "b", "c"] },
             logger: FakeClusterNode.silent
@@ -148,7 +150,7 @@ import Testing
         )
         let leases = Leases(
             own: "a",
-            book: LeaseTable(clock: clock) { _ in },
+            table: LeaseTable(clock: clock) { _ in },
             others: others,
             nodes: { ["a", "b", "c"] },
             clock: clock,

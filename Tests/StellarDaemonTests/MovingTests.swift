@@ -25,7 +25,7 @@ struct MovingTests {
             try await nodes["n1"].apps.create(app) { _ in }
             #expect(nodes.running == ["n1": ["demo.db.0"]])
             try await eventually("the others know it") {
-                try nodes["n2"].reconciler.book.current.apps["demo"].map { _ in true }
+                try nodes["n2"].reconciler.cache.current.apps["demo"].map { _ in true }
             }
             try await body(nodes)
         }
@@ -38,7 +38,7 @@ struct MovingTests {
                 #expect(nodes.running.values.joined().isEmpty)
             }
             #expect(from == "n1" && nodes.running.filter { !$0.value.isEmpty } == ["n3": ["demo.db.0"]])
-            #expect(try nodes["n2"].reconciler.book.current.desired("demo").moves.isEmpty)
+            #expect(try nodes["n2"].reconciler.cache.current.desired("demo").moves.isEmpty)
         }
     }
 
@@ -152,7 +152,7 @@ struct MovingTests {
                 }
             }
             #expect(nodes.running.filter { !$0.value.isEmpty } == ["n1": ["demo.db.0"]])
-            let desired = try nodes["n2"].reconciler.book.current.desired("demo")
+            let desired = try nodes["n2"].reconciler.cache.current.desired("demo")
             #expect(desired.moves.isEmpty)
         }
     }

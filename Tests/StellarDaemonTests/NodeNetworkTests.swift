@@ -216,9 +216,9 @@ struct NodeNetworkTests {
                 }
                 let second = try #require(Self.second)
                 try await pair.receiveClaim(second, of: "a")
-                let fact = NetworkStatus(address: IPv4Address(10, 0, 0, 1), mode: .routes)
+                let status = NetworkStatus(address: IPv4Address(10, 0, 0, 1), mode: .routes)
                 let key = Tables.nodeNetwork.storeKey("a")
-                try await pair.b.take([StoreEntry(key, fact.encoded, stamp: StoreStamp(rawValue: 2), origin: "a")])
+                try await pair.b.take([StoreEntry(key, status.encoded, stamp: StoreStamp(rawValue: 2), origin: "a")])
                 try await eventually("it is reached without masquerade") {
                     pair.host.reachable == [second] ? true : nil
                 }
@@ -302,7 +302,7 @@ struct NodeNetworkTests {
         }
     }
 
-    @Test func routesFollowTheFactsOfOtherNodesAndEndWhenTheyAreForgotten() async throws {
+    @Test func routesFollowTheStatusOfOtherNodesAndEndWhenTheyAreForgotten() async throws {
         try await with { pair in
             let node = try await pair.node()
             func routes() -> [String] {
@@ -313,8 +313,8 @@ struct NodeNetworkTests {
                 try await eventually("there are none") { routes() == [] ? true : nil }
                 let claim = StoreChange(Tables.subnets.storeKey("a"), Array("172.16.8.0/22".utf8))
                 for address in [IPv4Address(10, 0, 0, 1), IPv4Address(10, 0, 0, 9)] {
-                    let fact = NetworkStatus(address: address, mode: .routes, mtu: 1400).encoded
-                    try await pair.a.write([claim, StoreChange(Tables.nodeNetwork.storeKey("a"), fact)])
+                    let status = NetworkStatus(address: address, mode: .routes, mtu: 1400).encoded
+                    try await pair.a.write([claim, StoreChange(Tables.nodeNetwork.storeKey("a"), status)])
                     try await eventually("\(address)") { routes() == ["172.16.8.0/22 via \(address)"] ? true : nil }
                 }
                 // Each node reports the largest packet of its link.
@@ -338,9 +338,11 @@ struct NodeNetworkTests {
             try await running(node) {
                 try await holdsTheFirstSubnet(pair, node)
                 let claim = StoreChange(Tables.subnets.storeKey("c"), Array("172.16.4.0/22".utf8))
-                let fact = NetworkStatus(address: IPv4Address(10, 0, 0, 3), mode: .routes)
-                try await pair.a.write([claim, StoreChange(Tables.nodeNetwork.storeKey("c"), fact.encoded)])
-                try await eventually("c counts") { pair.host.guards.others.first?.address == fact.address ? true : nil }
+                let status = NetworkStatus(address: IPv4Address(10, 0, 0, 3), mode: .routes)
+                try await pair.a.write([claim, StoreChange(Tables.nodeNetwork.storeKey("c"), status.encoded)])
+                try await eventually("c counts") {
+                    pair.host.guards.others.first?.address == status.address ? true : nil
+                }
                 #expect(pair.host.guards.otherSubnets == [Self.second] && pair.host.plan == nil)
             }
         }

@@ -5,7 +5,7 @@ import StellarCore
 
 /// Shorthands that give commands as the API handlers do.
 extension Orchestrator {
-    var book: LiveAppCache { context.cache }
+    var cache: LiveAppCache { context.cache }
 
     @discardableResult
     func create(

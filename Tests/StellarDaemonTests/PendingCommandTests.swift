@@ -93,7 +93,7 @@ import Testing
             }
             #expect((error as? AppError)?.code == .aborted, "\(String(describing: error))")
             try await nodes.exchangeAll()
-            #expect(one.reconciler.book.current.apps["demo"]?.app == app)
+            #expect(one.reconciler.cache.current.apps["demo"]?.app == app)
         }
     }
 
@@ -164,7 +164,7 @@ import Testing
         try await FakeNodes.with { nodes in
             let one = try nodes["n1"]
             try await one.apps.create(app) { _ in }
-            let images = try one.apps.book.current.desired("demo").images
+            let images = try one.apps.cache.current.desired("demo").images
             try await one.apps.commands.run(.stop("demo")) { _ in }
             one.host.state.withLock { $0.pushes[app.services[0].image] = 1 }
             let command: @Sendable () async throws -> Void = {
@@ -174,7 +174,7 @@ import Testing
                 try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
             }
             try await eventually("it runs") { nodes.running.values.joined().count == 3 ? true : nil }
-            let after = try nodes["n1"].apps.book.current.desired("demo")
+            let after = try nodes["n1"].apps.cache.current.desired("demo")
             #expect(after.images == images && after.stopped.isEmpty && after.scaled.isEmpty == (verb == "start"))
         }
     }

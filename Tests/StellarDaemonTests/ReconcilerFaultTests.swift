@@ -27,7 +27,7 @@ struct ReconcilerFaultTests {
                     node.host.setFault(.none)
                     if outcome != nil {
                         // The other slot may run; a delete removes it, and a slot that was undone is no error.
-                        if daemon.reconciler.book.current.apps["demo"] != nil {
+                        if daemon.reconciler.cache.current.apps["demo"] != nil {
                             try await daemon.apps.delete("demo") { _ in }
                         }
                         #expect(node.host.things.isEmpty, "step \(number)")

@@ -216,13 +216,13 @@ struct ReconcilerTests {
                 try await daemon.apps.create(app) { _ in }
                 var changed = app
                 changed.services[0].process.env = ["A=1"]
-                let before = try #require(daemon.reconciler.book.current.apps["demo"])
+                let before = try #require(daemon.reconciler.cache.current.apps["demo"])
                 var desired = before
                 desired.app = changed
                 // As a command does: otherwise the reconciler would bring the record about by itself.
                 try await daemon.reconciler.holding("demo") { [desired] in
                     try await daemon.store.write([StoreChange(StoreBucket.apps, "demo", desired.encoded)])
-                    daemon.reconciler.book.refresh("demo")
+                    daemon.reconciler.cache.refresh("demo")
                     await daemon.reconciler.apply("demo")
                     let states = await daemon.reconciler.statuses.mapValues(\.state)
                     #expect(
@@ -256,7 +256,7 @@ struct ReconcilerTests {
         }
     }
 
-    /// The feed of the store may give a command's own record to the book before the command does.
+    /// The feed of the store may give a command's own record to the cache before the command does.
     @Test func endedProcessIsStartedAgainInTheSameContainer() async throws {
         try await FakeNode.with { node in
             let policy = RestartPolicy(delay: .milliseconds(1), maxDelay: .milliseconds(1))
@@ -299,9 +299,9 @@ struct ReconcilerTests {
                 // As if it had been an hour ago.
                 for id in await daemon.reconciler.statuses.keys {
                     let key = Tables.replicas.storeKey(NestedKey(daemon.store.node, id))
-                    var fact = try #require(daemon.store.fact(of: id, on: daemon.store.node))
-                    fact.startedAt -= 3600
-                    try await daemon.store.write([StoreChange(key, fact.encoded)])
+                    var status = try #require(daemon.store.status(of: id, on: daemon.store.node))
+                    status.startedAt -= 3600
+                    try await daemon.store.write([StoreChange(key, status.encoded)])
                 }
             }
             try await node.run { daemon in
@@ -393,7 +393,7 @@ struct ReconcilerTests {
                     }
                     try await group.waitForAll()
                 }
-                let count = try #require(daemon.reconciler.book.current.apps["demo"]?.app.services[0].replicas)
+                let count = try #require(daemon.reconciler.cache.current.apps["demo"]?.app.services[0].replicas)
                 #expect(node.host.running == (0..<count).map { "demo.web.\($0)" })
             }
         }
@@ -425,10 +425,10 @@ struct ReconcilerTests {
                 defer { reports.cancel() }
                 try await daemon.apps.create(.sample("demo", [.sample("web")])) { _ in }
                 let (id, own) = (try #require(ContainerID("demo.web.0")), daemon.store.node)
-                _ = try await eventually("it is reported") { daemon.store.fact(of: id, on: own) }
+                _ = try await eventually("it is reported") { daemon.store.status(of: id, on: own) }
                 try await daemon.store.write([StoreChange(Tables.replicas.storeKey(NestedKey(own, id)), nil)])
                 daemon.signals.yield(.resynchronize)
-                _ = try await eventually("it is reported again") { daemon.store.fact(of: id, on: own) }
+                _ = try await eventually("it is reported again") { daemon.store.status(of: id, on: own) }
             }
         }
     }
@@ -559,7 +559,7 @@ struct ReconcilerTests {
                 #expect(node.host.running == ["demo.web.0", "demo.web.1"])
                 try await daemon.apps.scale("demo", to: 0) { _ in }
                 try await daemon.apps.delete("demo") { _ in }
-                #expect(daemon.reconciler.book.current.apps["demo"] == nil)
+                #expect(daemon.reconciler.cache.current.apps["demo"] == nil)
                 #expect(!daemon.directory.hasName("demo.web.stellar"))
             }
         }

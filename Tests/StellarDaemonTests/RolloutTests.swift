@@ -55,7 +55,7 @@ struct RolloutTests {
                 count(nodes) == 3 && log.last.values.allSatisfy { [.running, .removed].contains($0) },
                 "\(log.last)"
             )
-            let desired = try #require(try nodes["n1"].reconciler.book.current.apps["demo"])
+            let desired = try #require(try nodes["n1"].reconciler.cache.current.apps["demo"])
             #expect(desired.rollout == nil && desired.rollbackReason.isEmpty)
         }
     }
@@ -67,7 +67,7 @@ struct RolloutTests {
             let log = ProgressLog()
             async let created = nodes["n1"].apps.create(app("2") { $0.maxParallel = 3 }, log.report)
             func there() throws -> [String] {
-                let desired = try nodes["n1"].reconciler.book.current.apps["demo"]
+                let desired = try nodes["n1"].reconciler.cache.current.apps["demo"]
                 return desired?.assignment.slots(on: "n3").map(\.description) ?? []
             }
             try await eventually("it waits for the replica there") {
@@ -170,7 +170,7 @@ struct RolloutTests {
                         $0.containers.values.filter(\.isRunning).flatMap(\.service.process.env)
                     }
                 }
-                let desired = try nodes["n2"].reconciler.book.current.apps["demo"]
+                let desired = try nodes["n2"].reconciler.cache.current.apps["demo"]
                 return Set(running) == ["VERSION=2"] && desired?.rollout == nil ? true : nil
             }
             _ = await changed

@@ -51,7 +51,7 @@ import Testing
             #expect(deploy.spec(given: stopped)?.services[0].replicas == 3 && deploy.notes(given: stopped).count == 1)
             try await apps.commands.run(deploy) { _ in }
             #expect(nodes.running.values.joined().count == 3)
-            #expect(try apps.book.current.desired("demo").scaled == ["web"])
+            #expect(try apps.cache.current.desired("demo").scaled == ["web"])
         }
     }
 

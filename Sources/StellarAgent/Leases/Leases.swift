@@ -35,7 +35,7 @@ package actor Leases {
     private static let timeout = Duration.seconds(10)
 
     private let own: String
-    private let book: LeaseTable
+    private let table: LeaseTable
     private let others: any LeasePort
     private let nodes: @Sendable () -> Set<String>
     private let clock: HostClock
@@ -51,14 +51,14 @@ package actor Leases {
     ///   - nodes: All nodes of the cluster, including those that are down.
     package init(
         own: String,
-        book: LeaseTable,
+        table: LeaseTable,
         others: any LeasePort,
         nodes: @escaping @Sendable () -> Set<String>,
         clock: HostClock = .system,
         logger: Logger
     ) {
         self.own = own
-        self.book = book
+        self.table = table
         self.others = others
         self.nodes = nodes
         self.clock = clock
@@ -106,7 +106,7 @@ package actor Leases {
     package func resume(_ slot: ContainerID, term: Duration) {
         leases[slot]?.wanted = term
         guard leases[slot] == nil else { return }
-        hold(slot, until: book.grant(of: slot, to: own) ?? clock.monotonic, term: term)
+        hold(slot, until: table.grant(of: slot, to: own) ?? clock.monotonic, term: term)
     }
 
     /// Keeps the remainder of a lease, capped at `term`.
@@ -119,7 +119,7 @@ package actor Leases {
         if rest > term {
             // Make the renewal due immediately.
             rest = term * 4 / 5
-            _ = book.claim([LeaseClaim(slot: slot, term: rest, isHeld: true)], by: own, sent: now)
+            _ = table.claim([LeaseClaim(slot: slot, term: rest, isHeld: true)], by: own, sent: now)
         }
         leases[slot] = Lease(term: term, confirmed: now + (rest - term))
     }
@@ -175,7 +175,7 @@ package actor Leases {
 
     /// Handles another node's lease request and returns the refusals.
     package func grant(_ claims: [LeaseClaim], to node: String, sent: MonotonicTime) -> [ContainerID: String] {
-        book.claim(claims, by: node, sent: sent)
+        table.claim(claims, by: node, sent: sent)
     }
 
     private func ask(_ claims: [LeaseClaim]) async -> LeaseVote {
@@ -185,7 +185,7 @@ package actor Leases {
         // After a daemon restart, this node's own grant stands in for the majority's. So record only what the majority
         // granted.
         let agreed = claims.filter { $0.term <= .zero || vote.isGranted($0.slot) }
-        vote.responses[own] = book.claim(agreed, by: own, sent: sent)
+        vote.responses[own] = table.claim(agreed, by: own, sent: sent)
         return vote
     }
 }

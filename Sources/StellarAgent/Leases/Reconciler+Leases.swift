@@ -9,7 +9,7 @@ extension Reconciler {
     package func claim(_ slot: Slot, isRunning: Bool) async throws {
         guard slot.service.runsOnce else {
             // An earlier revision may have needed a lease.
-            if await leases.has(slot.id), book.current.serviceThatRunsOnce(slot.id) == nil {
+            if await leases.has(slot.id), cache.current.serviceThatRunsOnce(slot.id) == nil {
                 await leases.release(slot.id)
             }
             return
@@ -24,7 +24,7 @@ extension Reconciler {
     nonisolated func permit(_ slot: Slot) async throws {
         if slot.service.runsOnce {
             try await leases.check(slot.id)
-        } else if let service = book.current.serviceThatRunsOnce(slot.id) {
+        } else if let service = cache.current.serviceThatRunsOnce(slot.id) {
             try await leases.acquire(slot.id, term: service.leaseTerm)
         }
     }

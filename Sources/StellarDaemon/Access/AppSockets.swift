@@ -10,13 +10,13 @@ actor AppSockets {
     typealias Listen = @Sendable (_ path: String) async throws -> RPCServer
 
     private let stateDirectory: String
-    private let book: LiveAppCache
+    private let cache: LiveAppCache
     private var listen: Listen?
     private var servers: [AppSocket: RPCServer] = [:]
     private let turn = KeyedLock<Int>()
 
-    init(stateDirectory: String, book: LiveAppCache) {
-        (self.stateDirectory, self.book) = (stateDirectory, book)
+    init(stateDirectory: String, cache: LiveAppCache) {
+        (self.stateDirectory, self.cache) = (stateDirectory, cache)
     }
 
     /// The services exist later than the reconciler, which needs this.
@@ -46,14 +46,14 @@ actor AppSockets {
     private func updateInTurn() async throws {
         let parent = AppSocket.parent(in: stateDirectory)
         for socket in try Disk.names(in: parent).compactMap({ AppSocket(path: "\(parent)/\($0)/socket") }) {
-            let forms = book.current.apps[socket.app]?.specs ?? []
+            let forms = cache.current.apps[socket.app]?.specs ?? []
             if forms.contains(where: { $0.services.contains { $0.api == socket.role } }) {
                 try await openInTurn(socket)
                 continue
             }
             await servers.removeValue(forKey: socket)?.shutdown(grace: .zero)
             // A container that a rollback keeps needs the folder that it has.
-            if forms.isEmpty, book.store.hasSynced { try Disk.removeDirectory(socket.folder(in: stateDirectory)) }
+            if forms.isEmpty, cache.store.hasSynced { try Disk.removeDirectory(socket.folder(in: stateDirectory)) }
         }
     }
 

@@ -28,10 +28,10 @@ struct AppExplainer {
     /// Describes a pending command, which has been accepted but has not written its revision yet.
     private func underWay(_ pending: PendingCommand, _ now: Int64) -> String {
         let node = picture.node(pending.node)
-        let command = pending.command.summary(given: picture.book.apps[selection.app])
+        let command = pending.command.summary(given: picture.cache.apps[selection.app])
         let start = "\(by(pending.write)) took a command (\(command)) at \(time(pending.write.time, now))"
         let end = "To end it: sctl apps delete \(selection.app)."
-        let isNew = picture.book.apps[selection.app] == nil
+        let isNew = picture.cache.apps[selection.app] == nil
         guard node.isAvailable else {
             return "\(start), and goes on with it when it is back: \(node.standing).\(isNew ? " \(end)" : "")"
         }
@@ -42,7 +42,7 @@ struct AppExplainer {
     }
 
     private func recorded(now: Int64) -> [String]? {
-        let desired = picture.book.apps[selection.app]
+        let desired = picture.cache.apps[selection.app]
         let slots = (desired?.assignment.entries ?? []).filter { selection.contains($0.slot) }
         let going = picture.leaving.filter(selection.contains).sorted()
         if let desired {
@@ -56,7 +56,7 @@ struct AppExplainer {
                 + slots.flatMap { slot($0.slot, $0.node, desired, now) + move($0.slot, $0.node, desired, now) }
                 + going.map(removal)
         }
-        guard let version = picture.book.versions[selection.app]?.command else { return nil }
+        guard let version = picture.cache.versions[selection.app]?.command else { return nil }
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
         lines += arrival(version, now)
         return lines + going.map(removal)
@@ -66,7 +66,7 @@ struct AppExplainer {
     ///
     /// Such a conflict arises if both apps were created during a network partition, or before deploys checked for it.
     private func refusedHosts() -> [String] {
-        ProxyRoutes(picture.book.apps.values).refused.filter { $0.app == selection.app }.map { refused in
+        ProxyRoutes(picture.cache.apps.values).refused.filter { $0.app == selection.app }.map { refused in
             "The proxy serves \(refused.host) for \(refused.holder), which is the older app; use another host name."
         }
     }
@@ -99,17 +99,17 @@ struct AppExplainer {
     private func count(_ number: Int) -> String { number == 1 ? "1 container" : "\(number) containers" }
 
     private func isRunning(_ id: ContainerID, _ node: String) -> Bool {
-        picture.node(node).isAvailable && picture.fact(id, on: node)?.state == .known(.running)
+        picture.node(node).isAvailable && picture.status(id, on: node)?.state == .known(.running)
     }
 
     // MARK: Latest command
 
     private func record(_ desired: DesiredApp, _ now: Int64) -> [String] {
-        guard let version = picture.book.versions[selection.app]?.command else { return [] }
+        guard let version = picture.cache.versions[selection.app]?.command else { return [] }
         let command = desired.command.isEmpty ? "" : " (\(desired.commandText))"
         var lines = ["\(by(version)) took the newest command\(command) at \(time(version.time, now))."]
         lines += arrival(version, now)
-        if let reason = picture.book.undecodable[selection.app] {
+        if let reason = picture.cache.undecodable[selection.app] {
             lines.append("This node cannot decode its newest record (\(reason)), so it keeps running the previous one.")
         }
         if version.origin == picture.own {
@@ -127,7 +127,7 @@ struct AppExplainer {
 
     private func arrival(_ version: AppVersion.Write, _ now: Int64) -> [String] {
         guard version.origin != picture.own else { return [] }
-        guard let arrived = picture.book.arrivals[selection.app] else {
+        guard let arrived = picture.cache.arrivals[selection.app] else {
             return ["\(picture.own) (the contacted node) had the record when its daemon started."]
         }
         let delay = arrived - version.time
@@ -155,36 +155,37 @@ struct AppExplainer {
 
     private func slot(_ id: ContainerID, _ name: String, _ desired: DesiredApp, _ now: Int64) -> [String] {
         let node = picture.node(name)
-        let fact = picture.fact(id, on: name)
-        guard node.isAvailable else { return [waiting(id, for: node, fact, desired)] }
-        guard let fact else {
+        let status = picture.status(id, on: name)
+        guard node.isAvailable else { return [waiting(id, for: node, status, desired)] }
+        guard let status else {
             return ["\(id) is assigned to \(name), which has not reported its state yet."]
         }
         let start = "\(id) on \(name)"
-        guard case .known(let state) = fact.state else { return ["\(start): \(fact.summary)."] }
+        guard case .known(let state) = status.state else { return ["\(start): \(status.summary)."] }
         switch state {
         case .running:
-            let address = fact.address.map { ", at \($0)" } ?? ""
-            let restarts = fact.restarts > 0 ? "; restarted \(times(fact.restarts))" : ""
+            let address = status.address.map { ", at \($0)" } ?? ""
+            let restarts = status.restarts > 0 ? "; restarted \(times(status.restarts))" : ""
             let digest = desired.placed.service(of: id).flatMap { ImageReference($0.image)?.digest }
             let image = digest.map { "; image \($0)" } ?? ""
-            return ["\(start) runs since \(time(fact.startedAt, now))\(address)\(restarts)\(image)."] + health(id, fact)
-        case .waiting: return ["\(start) has not started yet\(because(fact))."]
+            return ["\(start) runs since \(time(status.startedAt, now))\(address)\(restarts)\(image)."]
+                + health(id, status)
+        case .waiting: return ["\(start) has not started yet\(because(status))."]
         case .pulling: return ["\(start) is pulling its image \(image(id, desired))."]
         case .restarting:
-            let (wait, isNonsense) = (fact.nextTry ?? 0).subtractingReportingOverflow(now)
+            let (wait, isNonsense) = (status.nextTry ?? 0).subtractingReportingOverflow(now)
             let moment = isNonsense || wait < 1 ? "soon" : "in \(RelativeTime.format(.seconds(wait)))"
-            let before = fact.restarts > 0 ? "; restarted \(times(fact.restarts)) so far" : ""
-            return ["\(start) is started again \(moment): \(fact.reason)\(before)."] + output(fact)
-        case .stopped: return ["\(start) is stopped and is not restarted: \(fact.reason)."]
-        case .failed: return ["\(start) does not run: \(fact.reason)."] + output(fact)
-        case .creating, .starting, .deleting, .removed: return ["\(start) is \(fact.summary)."]
+            let before = status.restarts > 0 ? "; restarted \(times(status.restarts)) so far" : ""
+            return ["\(start) is started again \(moment): \(status.reason)\(before)."] + output(status)
+        case .stopped: return ["\(start) is stopped and is not restarted: \(status.reason)."]
+        case .failed: return ["\(start) does not run: \(status.reason)."] + output(status)
+        case .creating, .starting, .deleting, .removed: return ["\(start) is \(status.summary)."]
         }
     }
 
-    private func health(_ id: ContainerID, _ fact: ReplicaStatus) -> [String] {
-        let reason = fact.healthReason.map { ": \($0)" } ?? ""
-        switch fact.health {
+    private func health(_ id: ContainerID, _ status: ReplicaStatus) -> [String] {
+        let reason = status.healthReason.map { ": \($0)" } ?? ""
+        switch status.health {
         case nil, .known(.healthy): return []
         case .known(.starting): return ["\(id) has not been healthy yet, so it gets no requests\(reason)."]
         case .known(.unhealthy): return ["\(id) is unhealthy, so it gets no requests\(reason)."]
@@ -194,20 +195,24 @@ struct AppExplainer {
 
     private func times(_ number: Int) -> String { number == 1 ? "once" : "\(number) times" }
 
-    private func output(_ fact: ReplicaStatus) -> [String] {
-        guard let lines = fact.output, !lines.isEmpty else { return [] }
+    private func output(_ status: ReplicaStatus) -> [String] {
+        guard let lines = status.output, !lines.isEmpty else { return [] }
         return ["Its last output:"] + lines.map { "    \($0)" }
     }
 
-    private func because(_ fact: ReplicaStatus) -> String { fact.reason.isEmpty ? "" : ": \(fact.reason)" }
+    private func because(_ status: ReplicaStatus) -> String { status.reason.isEmpty ? "" : ": \(status.reason)" }
 
     private func image(_ id: ContainerID, _ desired: DesiredApp) -> String {
         desired.placed.service(of: id)?.image ?? ""
     }
 
-    private func waiting(_ id: ContainerID, for node: NodeView, _ fact: ReplicaStatus?, _ desired: DesiredApp) -> String
-    {
-        let last = fact.map { " Last reported: \($0.summary)." } ?? ""
+    private func waiting(
+        _ id: ContainerID,
+        for node: NodeView,
+        _ status: ReplicaStatus?,
+        _ desired: DesiredApp
+    ) -> String {
+        let last = status.map { " Last reported: \($0.summary)." } ?? ""
         let advice =
             switch node.status {
             case .dead, .left, .unknown: " \(outlook(desired.placed.service(of: id), node))"

@@ -18,14 +18,14 @@ package struct AppsView: Sendable {
 
     package func applications() async -> [ApplicationApp] {
         let picture = await picture()
-        let names = Set(picture.book.apps.keys).union(picture.pending.keys)
+        let names = Set(picture.cache.apps.keys).union(picture.pending.keys)
         return names.sorted().compactMap { picture.message($0) }
     }
 
     func application(_ name: String) async throws -> ApplicationApp {
         let picture = await picture()
         guard var message = picture.message(name) else { throw AppError.notFound(name) }
-        guard let desired = picture.book.apps[name] else {
+        guard let desired = picture.cache.apps[name] else {
             if let app = picture.pending[name]?.command.spec(given: nil) {
                 message.definition = ApplicationCreateRequest(app)
             }
@@ -49,7 +49,7 @@ package struct AppsView: Sendable {
 
     /// Returns an app's revisions, newest first.
     func history(of name: String) throws -> [ApplicationVersion] {
-        let desired = try reconciler.book.current.desired(name)
+        let desired = try reconciler.cache.current.desired(name)
         let items = AppHistory.items(of: name, in: reconciler.store)
         let current = RevisionIDs(reconciler.store).id(of: desired)
         return items.enumerated().map { index, item in
@@ -74,7 +74,7 @@ package struct AppsView: Sendable {
 /// A snapshot of this node's view of all apps.
 struct AppsPicture: Sendable {
     var own: String
-    var book: AppCache
+    var cache: AppCache
     /// The status of each replica on this node.
     var statuses: [ContainerID: SlotStatus]
     /// The replicas that this node is removing.
@@ -89,13 +89,13 @@ struct AppsPicture: Sendable {
     func node(_ id: String) -> NodeView { nodes[id] ?? .unknown(id) }
 
     /// Returns a replica's status: from memory if it is on this node, otherwise as its node last reported it.
-    func fact(_ id: ContainerID, on node: String) -> ReplicaStatus? {
-        node == own ? statuses[id].map { ReplicaStatus($0, endpoints: []) } : store.fact(of: id, on: node)
+    func status(_ id: ContainerID, on node: String) -> ReplicaStatus? {
+        node == own ? statuses[id].map { ReplicaStatus($0, endpoints: []) } : store.status(of: id, on: node)
     }
 
     /// Returns the API message for an app, even if its first deploy is still pulling images.
     func message(_ name: String) -> ApplicationApp? {
-        if let desired = book.apps[name] { return message(desired) }
+        if let desired = cache.apps[name] { return message(desired) }
         guard let command = pending[name] else { return nil }
         let app = command.command.spec(given: nil) ?? App(name: name)
         var desired = DesiredApp(app: app, assignment: Assignment(), createdAt: command.write.time)
@@ -179,36 +179,36 @@ struct AppsPicture: Sendable {
         var message = RuntimeReplicaStatus()
         message.nodeStatus = node.status.rawValue
         if node.status != .unknown { message.nodeLastSeen.seconds = now - node.lastSeen.components.seconds }
-        let fact = fact(id, on: name) ?? ReplicaStatus(SlotStatus(), endpoints: [])
-        message.address = fact.address ?? ""
-        message.restarts = UInt32(clamping: fact.restarts)
-        if fact.startedAt > 0 { message.startedAt.seconds = fact.startedAt }
+        let status = status(id, on: name) ?? ReplicaStatus(SlotStatus(), endpoints: [])
+        message.address = status.address ?? ""
+        message.restarts = UInt32(clamping: status.restarts)
+        if status.startedAt > 0 { message.startedAt.seconds = status.startedAt }
         guard node.isAvailable else {
             // The node is unavailable, so its last report may be out of date.
             message.state = "unknown"
-            message.reason = "\(node.standing); last reported: \(fact.summary)"
+            message.reason = "\(node.standing); last reported: \(status.summary)"
             return message
         }
-        message.state = fact.state.rawValue
-        message.pid = fact.pid
-        message.reason = fact.reason
-        message.health = fact.health?.rawValue ?? ""
-        message.healthReason = fact.healthReason ?? ""
+        message.state = status.state.rawValue
+        message.pid = status.pid
+        message.reason = status.reason
+        message.health = status.health?.rawValue ?? ""
+        message.healthReason = status.healthReason ?? ""
         return message
     }
 }
 
 extension Reconciler {
     func picture(_ nodes: [String: NodeView]) -> AppsPicture {
-        let book = book.current
+        let cache = cache.current
         return AppsPicture(
             own: node.id,
-            book: book,
+            cache: cache,
             statuses: statuses,
             leaving: Set(machines.values.filter { $0.isShown && $0.desired == nil }.map(\.id)),
             nodes: nodes,
             store: store,
-            pending: store.pendingCommands(on: nodes.keys.sorted(), book),
+            pending: store.pendingCommands(on: nodes.keys.sorted(), cache),
             now: clock.unixSeconds
         )
     }

@@ -34,7 +34,7 @@ package struct ControlPlane: Sendable {
         agent = Reconciler(
             node: node,
             runner: runner,
-            book: cache,
+            cache: cache,
             journal: SlotJournal(database: database),
             addresses: addresses,
             directory: directory,

@@ -89,7 +89,7 @@ struct ClusterOperations: Sendable {
         }
     }
 
-    /// Deletes a node's claim of a subnet, and all its facts. Nodes that are down now learn from this that it is forgotten, also if it
+    /// Deletes a node's claim of a subnet, and all its statuses. Nodes that are down now learn from this that it is forgotten, also if it
     /// never reported anything.
     ///
     /// - Returns: whether there was such a node.

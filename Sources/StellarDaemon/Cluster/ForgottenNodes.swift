@@ -12,7 +12,7 @@ import StellarSystem
 struct ForgottenNodes: Sendable {
     static let period = Duration.seconds(15)
     /// A person may look for it this long.
-    static let limitWithoutFacts = Duration.seconds(3600)
+    static let limitWithoutStatus = Duration.seconds(3600)
 
     var store: any StorePort
     var gossip: any GossipPort
@@ -34,7 +34,7 @@ struct ForgottenNodes: Sendable {
         }
         for member in members where member.state == .dead || member.state == .left {
             let entry = store.entry(member.name, in: Tables.nodeInfo)
-            let isForgotten = entry?.isTombstone ?? (store.hasSynced && member.lastSeen >= Self.limitWithoutFacts)
+            let isForgotten = entry?.isTombstone ?? (store.hasSynced && member.lastSeen >= Self.limitWithoutStatus)
             guard !member.isSelf, isForgotten else { continue }
             // A node that comes back in this moment is not forgotten.
             try? await forget(member.name)

@@ -24,7 +24,7 @@ struct RemoteNames: Sendable {
     var store: any StorePort
     var directory: ServiceDirectory
     var gossip: any GossipPort
-    var book: LiveAppCache
+    var cache: LiveAppCache
     /// Receives the subnets of all nodes whose machines do not respond.
     var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
     /// Tries to connect to `host:port`.
@@ -106,7 +106,7 @@ struct RemoteNames: Sendable {
 
     /// Whether the replica should still run on its node and accepts connections. One without a TCP port cannot be tested.
     private func canServe(_ location: ServiceDirectory.Location) async -> Bool {
-        let slots = book.current.apps[location.id.app]?.slots(on: location.node) ?? []
+        let slots = cache.current.apps[location.id.app]?.slots(on: location.node) ?? []
         guard let service = slots.first(where: { $0.id == location.id })?.service,
             let replica = directory.replica(location.id, on: location.node)
         else { return false }

@@ -6,15 +6,15 @@ import StellarSystem
 /// Keeps the firewalls of this node's isolated containers: each lets in the addresses that its app has now.
 actor Isolation {
     private let network: ContainerNetwork
-    private let book: LiveAppCache
+    private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let owners: AddressOwners
     private var applied: [ContainerID: ContainerFirewall] = [:]
     /// By app.
     private let turn = KeyedLock<String>()
 
-    init(network: ContainerNetwork, book: LiveAppCache, directory: ServiceDirectory, owners: AddressOwners) {
-        (self.network, self.book, self.directory, self.owners) = (network, book, directory, owners)
+    init(network: ContainerNetwork, cache: LiveAppCache, directory: ServiceDirectory, owners: AddressOwners) {
+        (self.network, self.cache, self.directory, self.owners) = (network, cache, directory, owners)
     }
 
     /// Before a slot's process starts: it has its firewall, and those of its app on this node let it in.
@@ -43,14 +43,14 @@ actor Isolation {
     }
 
     private func update(_ app: String) async throws {
-        guard book.current.apps[app]?.specs.contains(where: { $0.services.contains(where: \.isIsolated) }) == true
+        guard cache.current.apps[app]?.specs.contains(where: { $0.services.contains(where: \.isIsolated) }) == true
         else { return }
         try await turn.withUncancelledLock(app) { try await self.updateInTurn(app) }
     }
 
     private func updateInTurn(_ app: String) async throws {
         let trusted = trusted(app)
-        for slot in book.current.apps[app]?.slots(on: book.store.node) ?? [] where slot.service.isIsolated {
+        for slot in cache.current.apps[app]?.slots(on: cache.store.node) ?? [] where slot.service.isIsolated {
             let firewall = ContainerFirewall(slot.service, trusted: trusted)
             guard applied[slot.id] != firewall,
                 try await NetworkNamespace.exists(at: network.namespacePath("\(slot.id)"))

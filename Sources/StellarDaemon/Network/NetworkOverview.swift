@@ -11,7 +11,7 @@ struct NetworkOverview: Sendable {
     var mode: OverlayMode
     var standing: SubnetClaims.Standing
     var table: SubnetTable
-    var facts: [String: NetworkStatus]
+    var statuses: [String: NetworkStatus]
     var outcome: Overlay.Outcome
     var foreign: [ForeignNetwork]
     /// Why containers may not start on this node; empty where they may.
@@ -52,8 +52,8 @@ struct NetworkOverview: Sendable {
         item.gateway = claim.subnet.gateway?.description ?? ""
         item.state = state.rawValue
         item.holder = holder
-        item.address = facts[claim.node]?.address.description ?? ""
-        item.overlay = facts[claim.node]?.overlay ?? ""
+        item.address = statuses[claim.node]?.address.description ?? ""
+        item.overlay = statuses[claim.node]?.overlay ?? ""
         item.claimed = StoreStamp(rawValue: claim.stamp).timestamp
         return item
     }

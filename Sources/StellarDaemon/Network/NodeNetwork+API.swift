@@ -42,7 +42,7 @@ extension NodeNetwork {
             mode: settings.overlay,
             standing: claims.standing,
             table: SubnetTable(storedClaims),
-            facts: facts(),
+            statuses: statuses(),
             outcome: outcome,
             foreign: foreign,
             waiting: usableSubnet == nil ? whyUnconfirmed : ""
@@ -67,9 +67,9 @@ extension NodeNetwork {
 
     /// The routes to the nodes' subnets, each by its host's address, and those that people added.
     func routes() -> [AddedRoute] {
-        let facts = facts()
+        let statuses = statuses()
         let nodes = SubnetTable(storedClaims).standing.compactMap { claim in
-            facts[claim.node].map { AddedRoute(destination: claim.subnet, target: $0.address) }
+            statuses[claim.node].map { AddedRoute(destination: claim.subnet, target: $0.address) }
         }
         return (nodes + addedRoutes).sorted { $0.destination < $1.destination }
     }
@@ -78,7 +78,7 @@ extension NodeNetwork {
     func addRoute(_ route: AddedRoute) async throws {
         let link =
             if let address = settings.address { try? await host.link(at: address)?.subnet } else { nil as IPv4Subnet? }
-        if let reason = Self.refusal(of: route, hosts: facts().values.map(\.address), link: link) {
+        if let reason = Self.refusal(of: route, hosts: statuses().values.map(\.address), link: link) {
             throw SubnetError(.invalidArgument, "cannot add a route to \(route.destination): \(reason)")
         }
         if let claim = SubnetTable(storedClaims).standing.first(where: { $0.subnet.overlaps(route.destination) }) {

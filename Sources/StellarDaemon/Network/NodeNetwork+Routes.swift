@@ -8,10 +8,10 @@ import StellarStore
 /// The routes to the other nodes' containers.
 extension NodeNetwork {
     /// By node: what it reports of its network, for nodes with a claim.
-    func facts() -> [String: NetworkStatus] {
-        var facts: [String: NetworkStatus] = [:]
-        for claim in storedClaims { facts[claim.node] = store.network(of: claim.node) }
-        return facts
+    func statuses() -> [String: NetworkStatus] {
+        var statuses: [String: NetworkStatus] = [:]
+        for claim in storedClaims { statuses[claim.node] = store.network(of: claim.node) }
+        return statuses
     }
 
     /// The routes that people added.
@@ -34,14 +34,14 @@ extension NodeNetwork {
         if case .wireguard = settings.overlay { key = try await noting { try await host.overlayKey() } }
         let own = NetworkStatus(address: address, mode: settings.overlay, mtu: mtu, key: key)
         try await store.update(settings.node, in: Tables.nodeNetwork, to: own)
-        let facts = facts()
-        mismatches = facts.sorted { $0.key < $1.key }.compactMap { own.mismatch(with: $0.value, of: $0.key) }
+        let statuses = statuses()
+        mismatches = statuses.sorted { $0.key < $1.key }.compactMap { own.mismatch(with: $0.value, of: $0.key) }
         let plan = OverlayPlan(
             settings.overlay,
             subnet: subnet,
             address: address,
             mtu: mtu,
-            peers: peers(facts),
+            peers: peers(statuses),
             claimed: storedClaims.filter { $0.node != settings.node }.map(\.subnet),
             added: addedRoutes
         )
@@ -80,9 +80,9 @@ extension NodeNetwork {
         }
     }
 
-    private func peers(_ facts: [String: NetworkStatus]) -> [OverlayPeer] {
+    private func peers(_ statuses: [String: NetworkStatus]) -> [OverlayPeer] {
         SubnetTable(storedClaims).standing.filter { $0.node != settings.node }.compactMap { claim in
-            facts[claim.node].map {
+            statuses[claim.node].map {
                 OverlayPeer(
                     node: claim.node,
                     subnet: claim.subnet,

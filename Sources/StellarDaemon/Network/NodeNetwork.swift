@@ -9,7 +9,7 @@ import StellarSystem
 /// This node's part in the cluster's network: claims a subnet (``SubnetClaims``), gives it to everything on the host, moves
 /// the containers when it changes (``SubnetMove``), and keeps the routes to the other nodes' containers (``OverlayPlan``).
 ///
-/// It reconciles whenever claims or other nodes' facts change in the store, again and again while containers may not start,
+/// It reconciles whenever claims or other nodes' statuses change in the store, again and again while containers may not start,
 /// and every ``Settings/repairPeriod``, which restores what was removed on the host.
 actor NodeNetwork {
     /// What the configuration says.

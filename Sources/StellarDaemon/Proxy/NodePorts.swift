@@ -12,7 +12,7 @@ actor NodePorts {
     private static let period = Duration.seconds(5)
 
     private let node: String
-    private let book: LiveAppCache
+    private let cache: LiveAppCache
     private let directory: ServiceDirectory
     /// Publishes the ports on the host, and no others.
     private let publish: @Sendable ([PortForward]) async throws -> Void
@@ -32,7 +32,7 @@ actor NodePorts {
 
     init(
         node: String,
-        book: LiveAppCache,
+        cache: LiveAppCache,
         directory: ServiceDirectory,
         publish: @escaping @Sendable ([PortForward]) async throws -> Void,
         holder: @escaping @Sendable (PublishedPort) -> String?,
@@ -40,7 +40,7 @@ actor NodePorts {
         logger: Logger
     ) {
         controller = Controller(failure: "cannot publish ports", clock: clock, logger: logger)
-        (self.node, self.book, self.directory) = (node, book, directory)
+        (self.node, self.cache, self.directory) = (node, cache, directory)
         (self.publish, self.holder, self.logger) = (publish, holder, logger)
     }
 
@@ -53,12 +53,12 @@ actor NodePorts {
     /// All published ports of the cluster, with the number of replicas behind them.
     func all() -> [(entry: PortTable.Entry, replicas: Int)] {
         let serving = directory.serving()
-        return PortTable(book.current.apps.values).entries.map { ($0, serving[$0.service]?.count ?? 0) }
+        return PortTable(cache.current.apps.values).entries.map { ($0, serving[$0.service]?.count ?? 0) }
     }
 
     /// Follows apps and replicas until cancelled. The ports stay.
     func run() async {
-        await controller.run(on: [book.changes(), directory.news()]) { await follow() }
+        await controller.run(on: [cache.changes(), directory.news()]) { await follow() }
     }
 
     /// Nothing signals that the firewall works again or that another process has released a port.
@@ -67,7 +67,7 @@ actor NodePorts {
     /// A replica without ports changes nothing.
     private func follow() async {
         let changed = directory.takeChanges(for: .ports)
-        if !needsRetry, let basis, basis.versions == book.current.versions, basis.services.isDisjoint(with: changed) {
+        if !needsRetry, let basis, basis.versions == cache.current.versions, basis.services.isDisjoint(with: changed) {
             return
         }
         await update()
@@ -80,7 +80,7 @@ actor NodePorts {
     }
 
     private func updateInTurn() async {
-        let current = book.current
+        let current = cache.current
         let table = PortTable(current.apps.values)
         let services = table.entries.map(\.service)
         basis = (current.versions, Set(services))

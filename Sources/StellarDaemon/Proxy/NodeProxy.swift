@@ -35,7 +35,7 @@ actor NodeProxy {
 
     nonisolated let settings: Settings
     nonisolated let parts: ProxyParts
-    private let book: LiveAppCache
+    private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let certificates: SharedCertificates
     private let clock: HostClock
@@ -69,13 +69,13 @@ actor NodeProxy {
     init(
         _ settings: Settings,
         parts: ProxyParts,
-        book: LiveAppCache,
+        cache: LiveAppCache,
         directory: ServiceDirectory,
         certificates: SharedCertificates,
         clock: HostClock,
         logger: Logger
     ) {
-        (self.settings, self.parts, self.book) = (settings, parts, book)
+        (self.settings, self.parts, self.cache) = (settings, parts, cache)
         (self.directory, self.certificates, self.logger) = (directory, certificates, logger)
         self.clock = clock
         files = ProxyFiles(parts: parts)
@@ -103,9 +103,9 @@ actor NodeProxy {
     /// Waits until the proxy serves the apps that this node knows or has failed to, but no longer than `limit`.
     func waitUntilCurrent(limit: Duration) async throws {
         let end = clock.now + limit
-        while clock.now < end, book.current.apps.values.contains(where: \.app.hasHost) {
+        while clock.now < end, cache.current.apps.values.contains(where: \.app.hasHost) {
             if case .failed = status { return }
-            if basis == book.current.versions, loaded == checked.apps || refused?.apps == checked.apps { return }
+            if basis == cache.current.versions, loaded == checked.apps || refused?.apps == checked.apps { return }
             try await clock.sleep(for: .milliseconds(20))
         }
     }
@@ -125,7 +125,7 @@ actor NodeProxy {
         // The storage must belong to Caddy's user before certificates are written to it. Starting Caddy reports any error.
         try? parts.user.prepare()
         // Separate controllers, so that a slow start or reload of Caddy does not delay changes to the replica lists.
-        let feeds: [any AsyncSequence & Sendable] = [book.changes(), directory.news()]
+        let feeds: [any AsyncSequence & Sendable] = [cache.changes(), directory.news()]
         await withDiscardingTaskGroup { group in
             for feed in feeds {
                 let routing = Controller(failure: "cannot update the proxy's routes", clock: clock, logger: logger)
@@ -179,7 +179,7 @@ actor NodeProxy {
 
     /// - Returns: false if more than replicas changed, or it cannot write.
     private func writeReplicas() -> Bool {
-        guard basis == book.current.versions, refused == nil else { return false }
+        guard basis == cache.current.versions, refused == nil else { return false }
         let changed = routes.update(directory.takeChanges(for: .routes)) { [directory] in directory.serving($0) }
         return (try? files.replace(changed)) != nil
     }
@@ -195,7 +195,7 @@ actor NodeProxy {
 
     /// - Returns: false if there is nothing to serve, or it cannot write.
     private func writeNewest() async -> Bool {
-        let current = book.current
+        let current = cache.current
         let apps = current.apps.values
         basis = nil
         _ = directory.takeChanges(for: .routes)
@@ -215,7 +215,7 @@ actor NodeProxy {
     /// - Throws: ``DiskError`` if Caddy rejects the app's settings.
     func check(_ app: App) async throws {
         guard app.hasHost else { return }
-        let others = book.current.apps.values.filter { $0.app.name != app.name }
+        let others = cache.current.apps.values.filter { $0.app.name != app.name }
         var candidate = DesiredApp(app: app, assignment: Assignment(), createdAt: .max)
         // It has no placement yet, and without one only services with zero replicas get routes.
         for index in app.services.indices { candidate.app.services[index].replicas = 0 }

@@ -7,7 +7,7 @@ import SwiftProtobuf
 /// Takes a replica out of the names, proxies and published ports of all nodes, before it stops.
 struct ReplicaDrain: Sendable {
     var cluster: ClusterOperations
-    var book: LiveAppCache
+    var cache: LiveAppCache
     var directory: ServiceDirectory
     var proxy: NodeProxy
     var ports: NodePorts
@@ -44,7 +44,7 @@ struct ReplicaDrain: Sendable {
             try await node.drain(request)
         }
         // Where the whole service ends, the next request fails anyway.
-        if targets.isEmpty, book.current.apps[id.app]?.nodes(of: id.service).isEmpty == false {
+        if targets.isEmpty, cache.current.apps[id.app]?.nodes(of: id.service).isEmpty == false {
             try? await Task.sleep(for: min(Self.nameGrace, replica.drainTimeout))
         }
     }

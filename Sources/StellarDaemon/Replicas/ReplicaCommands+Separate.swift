@@ -69,7 +69,7 @@ extension ReplicaCommands {
         }
         // Who began to change them meanwhile has not seen this container.
         guard form(of: replica.description)?.volumes == container.volumes, !temporary.isChanging(replica),
-            search.book.current.apps[replica.app]?.isMovingVolumes(of: replica) != true
+            search.cache.current.apps[replica.app]?.isMovingVolumes(of: replica) != true
         else { throw ClusterError(.aborted, "\(replica) or its volumes change now; try again in a moment") }
     }
 
@@ -126,7 +126,7 @@ extension ReplicaCommands {
     /// A container like those of a service, on the node of one of its replicas.
     private func container(likeThatOf start: inout ReplicaExecStart) throws -> Separate {
         let selection = try ReplicaSearch.selections([start.name])[0]
-        guard let desired = search.book.current.apps[selection.app] else {
+        guard let desired = search.cache.current.apps[selection.app] else {
             throw ClusterError(.notFound, "application \(selection.app) not found")
         }
         // During a rollout, a replica may have the form from before.
@@ -142,7 +142,7 @@ extension ReplicaCommands {
         let found = try? search.find(start.name, on: start.node)
         let replica =
             found?.id ?? ContainerID(app: selection.app, service: services[0], replica: selection.replica ?? 0)
-        let home = search.book.store.volumes().first { $0.id.replica == replica && !$0.id.isOfImage }?.node
+        let home = search.cache.store.volumes().first { $0.id.replica == replica && !$0.id.isOfImage }?.node
         let node = found?.node ?? (start.node.isEmpty ? home ?? cluster.own.id : start.node)
         start.name = replica.description
         guard var service = form(of: start.name) else { throw ClusterError(.notFound, "\(start.name) not found") }
@@ -156,7 +156,7 @@ extension ReplicaCommands {
 
     /// The service as a replica has it now; during a rollout, that may be the form from before.
     private func form(of replica: String) -> Service? {
-        guard let id = ContainerID(replica), let desired = search.book.current.apps[id.app] else { return nil }
+        guard let id = ContainerID(replica), let desired = search.cache.current.apps[id.app] else { return nil }
         return desired.placed.service(of: id) ?? desired.pinned.service(named: id.service)
     }
 }

@@ -40,7 +40,7 @@ struct ReplicaCommands: Sendable {
         }
         let replica = try search.find(start.name, on: start.node)
         // A shell in a container can do what its app can.
-        try Requester.current.checkAccess(toExisting: search.book.current.apps[replica.id.app])
+        try Requester.current.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
         if replica.node == cluster.own.id { return try await run(start, replica.id, requests, responses) }
         (start.name, start.node) = (replica.id.description, replica.node)
         try await cluster.relay(

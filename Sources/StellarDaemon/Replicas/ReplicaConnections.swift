@@ -33,7 +33,7 @@ struct ReplicaConnections: Sendable {
             throw ClusterError(.invalidArgument, "\(start.port) is no port; use 1 to 65535")
         }
         let replica = try separate(start) ?? search.find(start.name, on: start.node)
-        try Requester.current.checkAccess(toExisting: search.book.current.apps[replica.id.app])
+        try Requester.current.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
         guard replica.node == cluster.own.id else {
             (start.name, start.node) = (replica.id.description, replica.node)
             return try await cluster.relay(

@@ -31,7 +31,7 @@ struct ReplicaLogs: Sendable {
     private static let readers = Atomic(0)
     var cluster: ClusterOperations
     var files: HostFiles
-    var book: LiveAppCache
+    var cache: LiveAppCache
     var content = Content.output
 
     /// Returns when all is sent; with `follow`, never by itself.
@@ -67,7 +67,7 @@ struct ReplicaLogs: Sendable {
 
     /// Whether there is such a replica, service or app, though it may have printed nothing.
     private func isKnown(_ selection: Selection) -> Bool {
-        guard let desired = book.current.apps[selection.app] else { return false }
+        guard let desired = cache.current.apps[selection.app] else { return false }
         return selection.service == nil || !desired.stopped(selection).isEmpty
             || desired.assignment.entries.contains { selection.contains($0.slot) }
     }
@@ -76,7 +76,7 @@ struct ReplicaLogs: Sendable {
     private func warn(_ selections: [Selection], _ nodes: [NodeView], _ send: Send) async throws {
         let homes = Set(
             selections.flatMap { selection in
-                book.current.apps[selection.app]?.assignment.entries.filter { selection.contains($0.slot) }.map(\.node)
+                cache.current.apps[selection.app]?.assignment.entries.filter { selection.contains($0.slot) }.map(\.node)
                     ?? []
             }
         )
@@ -99,7 +99,9 @@ struct ReplicaLogs: Sendable {
     /// Replicas that are gone are shown where people name them, or where nothing else is left.
     private func isWanted(_ id: ContainerID, _ log: HostFiles.Log, by selection: Selection) -> Bool {
         guard selection.contains(id) else { return false }
-        guard log.isEnded, selection.replica == nil, let desired = book.current.apps[selection.app] else { return true }
+        guard log.isEnded, selection.replica == nil, let desired = cache.current.apps[selection.app] else {
+            return true
+        }
         return !desired.assignment.entries.contains { selection.contains($0.slot) }
     }
 

@@ -11,7 +11,7 @@ struct ReplicaSearch: Sendable {
     }
 
     var own: String
-    var book: LiveAppCache
+    var cache: LiveAppCache
 
     /// - Throws: ``ClusterError``, InvalidArgument.
     static func selections(_ names: [String]) throws -> [Selection] {
@@ -30,7 +30,7 @@ struct ReplicaSearch: Sendable {
     /// - Throws: ``ClusterError`` that names what is missing.
     func find(_ name: String, on node: String) throws -> Found {
         let selection = try Self.selections([name])[0]
-        guard let desired = book.current.apps[selection.app] else {
+        guard let desired = cache.current.apps[selection.app] else {
             throw ClusterError(.notFound, "application \(selection.app) not found")
         }
         let assigned = desired.assignment.entries.filter { selection.contains($0.slot) }
@@ -51,6 +51,6 @@ struct ReplicaSearch: Sendable {
     }
 
     private func isRunning(_ id: ContainerID, on node: String) -> Bool {
-        book.store.fact(of: id, on: node)?.state == .known(.running)
+        cache.store.status(of: id, on: node)?.state == .known(.running)
     }
 }

@@ -83,7 +83,7 @@ struct ClusterArea: Sendable {
     func leases(_ context: DaemonContext, _ disk: StoreArea, _ cluster: ClusterOperations) throws -> Leases {
         Leases(
             own: context.node.id,
-            book: disk.leases,
+            table: disk.leases,
             others: NodeLeases(cluster: cluster, clients: try Self.clients(context, disk.store)),
             nodes: { [store = disk.store] in Set(store.machines) },
             clock: context.clock,

@@ -13,15 +13,15 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
     let sockets: AppSockets
     private let isolation: Isolation
     private let network: ContainerNetwork
-    private let book: LiveAppCache
+    private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let socketUpdates: Controller
     private let firewallUpdates: Controller
 
-    init(_ context: DaemonContext, _ disk: StoreArea, _ network: ContainerNetwork, _ book: LiveAppCache) {
-        (self.network, self.book, directory) = (network, book, disk.directory)
-        sockets = AppSockets(stateDirectory: context.configuration.stateDirectory, book: book)
-        isolation = Isolation(network: network, book: book, directory: directory, owners: disk.addresses.owners)
+    init(_ context: DaemonContext, _ disk: StoreArea, _ network: ContainerNetwork, _ cache: LiveAppCache) {
+        (self.network, self.cache, directory) = (network, cache, disk.directory)
+        sockets = AppSockets(stateDirectory: context.configuration.stateDirectory, cache: cache)
+        isolation = Isolation(network: network, cache: cache, directory: directory, owners: disk.addresses.owners)
         socketUpdates = context.controller(
             failure: "cannot serve the API to containers",
             interval: Self.period,
@@ -46,10 +46,10 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
 
     func run() async throws {
         await cancelWhenGracefulShutdown {
-            async let sockets: Void = socketUpdates.run(on: [book.changes(), directory.news()]) {
+            async let sockets: Void = socketUpdates.run(on: [cache.changes(), directory.news()]) {
                 try await self.sockets.update()
             }
-            await firewallUpdates.run(on: [book.changes(), directory.news()]) { try await isolation.update() }
+            await firewallUpdates.run(on: [cache.changes(), directory.news()]) { try await isolation.update() }
             await sockets
         }
     }

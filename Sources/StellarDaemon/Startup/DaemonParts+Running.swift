@@ -23,7 +23,7 @@ extension DaemonParts {
             store: store,
             directory: directory,
             gossip: gossip,
-            book: drain.book,
+            cache: drain.cache,
             setUnreachable: { [network] in await network.network.setUnreachable($0) }
         )
         let peerWatcher = try cluster.peerWatcher(context, store)

@@ -101,17 +101,17 @@ extension DaemonParts {
             cluster: operations,
             runtime: runtime.runtime,
             namespace: context.configuration.namespace,
-            restarts: { store.fact(of: $0, on: own)?.restarts ?? 0 }
+            restarts: { store.status(of: $0, on: own)?.restarts ?? 0 }
         )
     }
 
     private func logs(_ content: ReplicaLogs.Content) -> ReplicaLogs {
-        ReplicaLogs(cluster: operations, files: network.files, book: runtime.reconciler.book, content: content)
+        ReplicaLogs(cluster: operations, files: network.files, cache: runtime.reconciler.cache, content: content)
     }
 
     private var replicaService: ReplicaService {
-        let book = runtime.reconciler.book
-        let search = ReplicaSearch(own: operations.own.id, book: book)
+        let cache = runtime.reconciler.cache
+        let search = ReplicaSearch(own: operations.own.id, cache: cache)
         let temporary = TemporaryContainers(
             prepare: { [reconciler = runtime.reconciler] in try await reconciler.prepare(temporary: $0, $1) },
             make: { [reconciler = runtime.reconciler] in try await reconciler.make(temporary: $0) },

@@ -27,10 +27,14 @@ struct DaemonParts: Sendable {
         let cluster = try ClusterArea.make(context, disk.store)
         let network = try await NetworkArea.make(context, disk, gossip: cluster.gossip)
         let operations = try cluster.operations(context, disk.store)
-        let book = LiveAppCache(store: disk.store, logger: context.logger("apps"))
-        let proxy = proxy(context, disk, book, operations)
-        let ports = ports(context, disk, network, book)
-        let drain = ReplicaDrain(cluster: operations, book: book, directory: disk.directory, proxy: proxy, ports: ports)
+        let cache = LiveAppCache(store: disk.store, logger: context.logger("apps"))
+        let drain = ReplicaDrain(
+            cluster: operations,
+            cache: cache,
+            directory: disk.directory,
+            proxy: proxy(context, disk, cache, operations),
+            ports: ports(context, disk, network, cache)
+        )
         let runtime = RuntimeArea.make(
             context,
             disk,
@@ -63,11 +67,11 @@ struct DaemonParts: Sendable {
         _ context: DaemonContext,
         _ disk: StoreArea,
         _ network: NetworkArea,
-        _ book: LiveAppCache
+        _ cache: LiveAppCache
     ) -> NodePorts {
         let ports = NodePorts(
             node: context.node.id,
-            book: book,
+            cache: cache,
             directory: disk.directory,
             publish: { try await network.network.publish($0) },
             holder: network.portHolder,
@@ -89,7 +93,7 @@ struct DaemonParts: Sendable {
     private static func proxy(
         _ context: DaemonContext,
         _ disk: StoreArea,
-        _ book: LiveAppCache,
+        _ cache: LiveAppCache,
         _ cluster: ClusterOperations
     ) -> NodeProxy {
         let configuration = context.configuration
@@ -108,7 +112,7 @@ struct DaemonParts: Sendable {
                 probeLimit: configuration.proxyHealthcheckInterval
             ),
             parts: parts,
-            book: book,
+            cache: cache,
             directory: disk.directory,
             certificates: SharedCertificates(
                 storage: parts.storage,

@@ -23,7 +23,7 @@ struct RuntimeArea: Sendable {
         drain: ReplicaDrain,
         leases: Leases
     ) -> RuntimeArea {
-        let (configuration, book) = (context.configuration, drain.book)
+        let (configuration, cache) = (context.configuration, drain.cache)
         let runtime = ContainerRuntime(
             address: configuration.containerdAddress,
             namespace: configuration.namespace,
@@ -33,7 +33,7 @@ struct RuntimeArea: Sendable {
         let volumes = HostVolumes(
             directory: "\(configuration.dataDirectory)/volumes",
             node: context.node.id,
-            book: book,
+            cache: cache,
             policy: context.privilegePolicy,
             containers: { try await runtime.containers(filters: []) },
             clock: context.clock,
@@ -41,7 +41,7 @@ struct RuntimeArea: Sendable {
         )
         context.problems.register(.node) { volumes.problems }
         let port = port(configuration, runtime, volumes)
-        let guards = ContainerGuards(context, disk, network.network, book)
+        let guards = ContainerGuards(context, disk, network.network, cache)
         let runner = runner(configuration, port, network, guards)
         let controlPlane = controlPlane(context, disk, network, runner, gossip: gossip, drain: drain, leases: leases)
         let reconciler = controlPlane.agent
@@ -101,7 +101,7 @@ struct RuntimeArea: Sendable {
         ControlPlane(
             node: context.node,
             database: disk.database,
-            cache: drain.book,
+            cache: drain.cache,
             addresses: disk.addresses,
             directory: disk.directory,
             runner: runner,

@@ -5,7 +5,7 @@ import StellarCore
 import StellarState
 import StellarSystem
 
-/// Reports this node's facts and follows those of the others, and whether they are there, until the daemon stops.
+/// Publishes this node's status, and follows the status and liveness of the other nodes, until the daemon stops.
 struct StatusService: ServiceLifecycle.Service {
     var reconciler: Reconciler
     var names: RemoteNames

@@ -5,7 +5,7 @@ import StellarState
 import StellarStorage
 import StellarStore
 
-/// The node's disk: the database, the replicated store, and the books that are kept in them.
+/// The node's disk: the database, the replicated store, and the state that is loaded from them.
 struct StoreArea: Sendable {
     var database: Database
     var store: ReplicatedStore

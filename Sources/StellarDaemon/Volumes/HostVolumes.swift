@@ -17,7 +17,7 @@ struct HostVolumes: Sendable {
 
     var folders: VolumeFolders
     var node: String
-    var book: LiveAppCache
+    var cache: LiveAppCache
     var policy: PrivilegePolicy
     /// All containers of this node, also those of single commands.
     var containers: @Sendable () async throws -> [ContainerInfo]
@@ -34,13 +34,13 @@ struct HostVolumes: Sendable {
     init(
         directory: String,
         node: String,
-        book: LiveAppCache,
+        cache: LiveAppCache,
         policy: PrivilegePolicy,
         containers: @escaping @Sendable () async throws -> [ContainerInfo],
         clock: HostClock = .system,
         logger: Logger
     ) {
-        (folders, self.node, self.book) = (VolumeFolders(directory: directory), node, book)
+        (folders, self.node, self.cache) = (VolumeFolders(directory: directory), node, cache)
         self.containers = containers
         self.clock = clock
         leftoverCleanup = Controller(failure: "cannot remove unfinished volumes", clock: clock, logger: logger)
@@ -49,7 +49,7 @@ struct HostVolumes: Sendable {
         self.policy = policy
     }
 
-    private var store: any StorePort { book.store }
+    private var store: any StorePort { cache.store }
 
     var problems: [String] { leftoverCleanup.problems + imageVolumeCleanup.problems + reports.problems }
 
@@ -76,28 +76,28 @@ struct HostVolumes: Sendable {
     private func writeReport(usedBy replica: ContainerID?) async throws {
         try await reporting.withLock(0) {
             let now = clock.unixSeconds
-            let known = Dictionary(store.volumes(of: node).map { ($0.id, $0.fact) }) { first, _ in first }
-            var facts: [VolumeID: VolumeStatus] = [:]
+            let known = Dictionary(store.volumes(of: node).map { ($0.id, $0.status) }) { first, _ in first }
+            var statuses: [VolumeID: VolumeStatus] = [:]
             for id in try folders.ids() {
-                var fact = known[id] ?? VolumeStatus(createdAt: now)
+                var status = known[id] ?? VolumeStatus(createdAt: now)
                 // A copy inherits the mark of its source.
                 let wasMarked =
                     known[id].map { $0.needsAdmin == true }
-                    ?? store.volumes().contains { $0.id == id && $0.fact.needsAdmin == true }
-                fact.needsAdmin = needsAdmin(id) ?? wasMarked ? true : nil
-                if id.replica == replica { fact.usedAt = now }
-                facts[id] = fact
+                    ?? store.volumes().contains { $0.id == id && $0.status.needsAdmin == true }
+                status.needsAdmin = needsAdmin(id) ?? wasMarked ? true : nil
+                if id.replica == replica { status.usedAt = now }
+                statuses[id] = status
             }
-            let ids = Set(known.keys).union(facts.keys).filter { known[$0] != facts[$0] }.sorted()
+            let ids = Set(known.keys).union(statuses.keys).filter { known[$0] != statuses[$0] }.sorted()
             guard !ids.isEmpty else { return }
-            try await store.write(ids.map { Tables.volumes.put(facts[$0], at: NestedKey(node, $0)) })
+            try await store.write(ids.map { Tables.volumes.put(statuses[$0], at: NestedKey(node, $0)) })
         }
     }
 
     private func removeOfEndedServices() async throws {
-        let book = book.current
-        for id in try folders.ids() where id.isOfImage && book.undecodable[id.replica.app] == nil {
-            let forms = book.apps[id.replica.app]?.specs ?? []
+        let cache = cache.current
+        for id in try folders.ids() where id.isOfImage && cache.undecodable[id.replica.app] == nil {
+            let forms = cache.apps[id.replica.app]?.specs ?? []
             guard !forms.contains(where: { $0.service(named: id.replica.service) != nil }) else { continue }
             try await turn.withLock(id.replica) {
                 if try await !isUsed(id) { try await folders.remove(id) }
@@ -109,7 +109,7 @@ struct HostVolumes: Sendable {
 
     /// Whether an admin has deployed the volume's service with privileges. nil keeps the mark: only admins set or clear it.
     private func needsAdmin(_ id: VolumeID) -> Bool? {
-        guard let desired = book.current.apps[id.replica.app], !desired.isRestricted else { return nil }
+        guard let desired = cache.current.apps[id.replica.app], !desired.isRestricted else { return nil }
         return desired.app.service(named: id.replica.service).map { policy.needsAdmin(containerOf: $0) }
     }
 
@@ -117,7 +117,7 @@ struct HostVolumes: Sendable {
     func checkAccess(toVolumesOf replica: ContainerID) throws {
         let requester = Requester.current
         guard !requester.isAdmin else { return }
-        try requester.checkAccess(toExisting: book.current.apps[replica.app])
+        try requester.checkAccess(toExisting: cache.current.apps[replica.app])
         for volume in store.volumes() where volume.id.replica == replica { try volume.checkAccess(by: requester) }
     }
 
@@ -125,7 +125,7 @@ struct HostVolumes: Sendable {
 
     /// Makes the container of a replica, while nobody changes its volumes.
     func using(_ replica: ContainerID, _ make: () async throws -> Void) async throws {
-        if book.current.apps[replica.app]?.isRestricted == true {
+        if cache.current.apps[replica.app]?.isRestricted == true {
             // The node that accepted the deploy may not have known of these volumes.
             for volume in store.volumes(of: node) where volume.id.replica == replica {
                 try volume.checkAccess(by: Requester(role: .deploy))

@@ -160,7 +160,7 @@ struct VolumeOperations: Sendable {
 
     /// Nothing is deleted before the replica runs with the copy.
     private func deleteOld(_ ids: [String], _ replica: ContainerID, from: String, to target: String) async throws {
-        let state = apps.context.store.fact(of: replica, on: target)?.state
+        let state = apps.context.store.status(of: replica, on: target)?.state
         do {
             guard state == .known(.running) else {
                 throw ClusterError(.failedPrecondition, "\(replica) does not run there yet")
@@ -251,7 +251,7 @@ struct VolumeOperations: Sendable {
 
     /// The nodes that have a volume: first that of its replica, then the one with the newest data.
     private func nodes(of id: VolumeID) throws -> [String] {
-        let nodes = host.book.store.volumes().filter { $0.id == id }.map(\.node)
+        let nodes = host.cache.store.volumes().filter { $0.id == id }.map(\.node)
         guard !nodes.isEmpty else { throw ClusterError(.notFound, "there is no volume \(id) (see: sctl volumes list)") }
         let desired = apps.context.cache.current.apps[id.replica.app]
         // While a replica moves, its data is still where it was.
@@ -261,7 +261,7 @@ struct VolumeOperations: Sendable {
     }
 
     private func select(_ names: [String], on node: String) throws -> [NodeVolume] {
-        let all = host.book.store.volumes().filter { node.isEmpty || $0.node == node }
+        let all = host.cache.store.volumes().filter { node.isEmpty || $0.node == node }
         guard !names.isEmpty else { return all }
         let selections = try names.map { name in
             if let id = VolumeID(name) { return { (volume: VolumeID) in volume == id } }
@@ -287,16 +287,16 @@ struct VolumeOperations: Sendable {
     private func message(_ volume: NodeVolume) -> VolumeVolume {
         .with {
             ($0.id, $0.node, $0.use) = ("\(volume.id)", volume.node, use(of: volume))
-            $0.createdAt = .init(seconds: volume.fact.createdAt)
-            if let usedAt = volume.fact.usedAt { $0.usedAt = .init(seconds: usedAt) }
+            $0.createdAt = .init(seconds: volume.status.createdAt)
+            if let usedAt = volume.status.usedAt { $0.usedAt = .init(seconds: usedAt) }
         }
     }
 
     private func use(of volume: NodeVolume) -> VolumeVolume.Use {
-        let (id, book) = (volume.id, apps.context.cache.current)
+        let (id, cache) = (volume.id, apps.context.cache.current)
         // What this node does not know may need it.
-        guard book.undecodable[id.replica.app] == nil, apps.context.store.hasSynced else { return .inUse }
-        let desired = book.apps[id.replica.app]
+        guard cache.undecodable[id.replica.app] == nil, apps.context.store.hasSynced else { return .inUse }
+        let desired = cache.apps[id.replica.app]
         let services = (desired?.specs ?? []).compactMap { $0.service(named: id.replica.service) }
         guard services.contains(where: { id.isOfImage || $0.volumes.contains { $0.name == id.name } }) else {
             return .unused

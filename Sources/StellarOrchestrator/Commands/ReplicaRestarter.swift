@@ -78,7 +78,7 @@ package struct ReplicaRestarter: Sendable {
         while !Task.isCancelled {
             let statuses = ids.compactMap { id -> (id: ContainerID, status: ReplicaStatus)? in
                 guard let node = desired.assignment[id], available.contains(node) else { return nil }
-                return context.store.fact(of: id, on: node).map { (id, $0) }
+                return context.store.status(of: id, on: node).map { (id, $0) }
             }
             if clock.now >= end || !statuses.contains(where: { $0.status.health == .known(.starting) }) {
                 return statuses.filter { $0.status.health ?? .known(.healthy) != .known(.healthy) }.map { id, status in

@@ -49,7 +49,7 @@ package struct NodeMaintenance: Sendable {
                 var replica = Replica(id: id, reasonToStay: service.reasonToStay)
                 if let target = desired.assignment[id], target != node {
                     replica.target = target
-                    replica.status = context.store.fact(of: id, on: target)?.summary ?? "waiting"
+                    replica.status = context.store.status(of: id, on: target)?.summary ?? "waiting"
                 } else if replica.reasonToStay == nil, desired.nodes(for: [id], of: service, input).isEmpty {
                     replica.status = "no other node has room for it"
                 } else if desired.rollout?.state == .running {

@@ -125,7 +125,7 @@ actor Rescheduler {
         return apps.values.reduce(0) { total, desired in
             let count = desired.moves.count { id, move in
                 (now - Self.startTimeout + 1...now).contains(move.since)
-                    && context.store.fact(of: id, on: desired.assignment[id] ?? "")?.state != .known(.running)
+                    && context.store.status(of: id, on: desired.assignment[id] ?? "")?.state != .known(.running)
             }
             return count > 0 && rank(for: desired, among: nodes) == 0 ? total + count : total
         }
@@ -197,7 +197,7 @@ actor Rescheduler {
             let specification = SpecificationHash(of: service)
             for node in [move.from, desired.assignment[id] ?? ""] {
                 let replica = Replica(id: id, node: node)
-                let status = context.store.fact(of: id, on: node)
+                let status = context.store.status(of: id, on: node)
                 guard let status, status.specification ?? specification == specification else {
                     processes[replica] = nil
                     conditions[replica] = status == nil ? .gone : []

@@ -51,7 +51,7 @@ struct RolloutDriver {
             let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
             var replicas = updated.filter { available.contains($0.node) && deferred[$0.id] != $0.node }
             for (index, replica) in replicas.enumerated() {
-                replicas[index].status = context.store.fact(of: replica.id, on: replica.node)
+                replicas[index].status = context.store.status(of: replica.id, on: replica.node)
             }
             if retriesFailed {
                 retriesFailed = false

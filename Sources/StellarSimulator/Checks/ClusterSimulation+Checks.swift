@@ -39,12 +39,12 @@ extension ClusterSimulation {
 
     /// Whether the app caches agree and no command, move or rollout is running. A cheap precheck for ``differences()``.
     private var isQuiet: Bool {
-        let books = lives.map { $0?.daemon?.reconciler.book.current }
+        let caches = lives.map { $0?.daemon?.reconciler.cache.current }
         return ledger.pending.isEmpty
-            && books.allSatisfy { book in
-                book?.apps.allSatisfy { name, desired in
+            && caches.allSatisfy { cache in
+                cache?.apps.allSatisfy { name, desired in
                     desired.moves.isEmpty && desired.rollout?.state != .running
-                        && book?.versions[name] == books[0]?.versions[name]
+                        && cache?.versions[name] == caches[0]?.versions[name]
                 } ?? false
             }
     }
@@ -95,7 +95,7 @@ extension ClusterSimulation {
         for command in ledger.pending { add(.stuck, "\(command.kind) of \(command.app) at node \(command.node)") }
         // A restarted daemon resumes its pending commands, so those must finish too.
         let names = daemons.indices.map { node($0).id }
-        for app in first.store.pendingCommands(on: names, first.reconciler.book.current).keys.sorted() {
+        for app in first.store.pendingCommands(on: names, first.reconciler.cache.current).keys.sorted() {
             add(.stuck, "a command about \(app)")
         }
         let expected = entries(first)
@@ -106,7 +106,7 @@ extension ClusterSimulation {
                 let keys = Set(different.map { "\($0.key.bucket)/\($0.key.key)" }).sorted()
                 add(.different, "nodes 0 and \(index): \(keys.joined(separator: ", "))")
             }
-            found += bookDifferences(index, daemon)
+            found += cacheDifferences(index, daemon)
         }
         guard found.isEmpty else { return found }
         let records = ledger.apps.map { ($0, first.store.records(of: $0)) }
@@ -128,19 +128,19 @@ extension ClusterSimulation {
     }
 
     /// Returns a violation for each app whose entry in a daemon's app cache does not match its store.
-    func bookDifferences(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
-        let book = daemon.reconciler.book.current
+    func cacheDifferences(_ index: Int, _ daemon: SimulatedDaemon) -> [Violation] {
+        let cache = daemon.reconciler.cache.current
         let stored = daemon.store.entries(in: Tables.apps)
-        let names = Set(stored.map(\.key.key)).union(book.apps.keys)
+        let names = Set(stored.map(\.key.key)).union(cache.apps.keys)
         return names.sorted().compactMap { name in
             let record = daemon.store.records(of: name)
-            let (known, held) = (book.versions[name], record?.version)
-            guard known != held || (book.apps[name] == nil) != (record?.revision.value == nil) else { return nil }
-            let inBook = "\(known?.short ?? "nothing")\(book.apps[name] == nil ? ", deleted" : "")"
+            let (known, held) = (cache.versions[name], record?.version)
+            guard known != held || (cache.apps[name] == nil) != (record?.revision.value == nil) else { return nil }
+            let inCache = "\(known?.short ?? "nothing")\(cache.apps[name] == nil ? ", deleted" : "")"
             let inStore = "\(held?.short ?? "nothing")\(record?.revision.value == nil ? ", deleted" : "")"
             let history = ledger.history(of: name)
-            let detail = "\(name) on node \(index): \(inBook) in the book, \(inStore) in the store\(history)"
-            return Violation(rule: .book, time: time, detail: detail)
+            let detail = "\(name) on node \(index): \(inCache) in the cache, \(inStore) in the store\(history)"
+            return Violation(rule: .cache, time: time, detail: detail)
         }
     }
 

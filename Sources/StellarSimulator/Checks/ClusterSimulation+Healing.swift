@@ -11,8 +11,8 @@ extension ClusterSimulation {
     /// Powers off a node of a converged cluster. Checks that its movable replicas start elsewhere in time, and that no
     /// other replica moves.
     func checkHealing(of lost: Int) {
-        guard let book = lives[(lost + 1) % count]?.daemon?.reconciler.book else { return }
-        var before = book.current.apps
+        guard let cache = lives[(lost + 1) % count]?.daemon?.reconciler.cache else { return }
+        var before = cache.current.apps
         let slots = before.values.flatMap { $0.slots(on: node(lost).id) }.filter { slot in
             !slot.service.runsOnce && slot.service.reasonToStay == nil && slot.service.lostAfter > .zero
                 && SimulatedHost.canPull(slot.service.image)
@@ -20,7 +20,7 @@ extension ClusterSimulation {
         powerOff(lost)
         for second in 1...(Service.defaultLostAfter + Self.healingLimit).components.seconds {
             run(for: .seconds(1))
-            for (name, desired) in book.current.apps {
+            for (name, desired) in cache.current.apps {
                 for (id, node) in desired.assignment.entries {
                     guard let from = before[name]?.assignment[id], from != node, index(of: from) != lost else {
                         continue
@@ -28,7 +28,7 @@ extension ClusterSimulation {
                     ledger.add(.restless, at: time, "\(id) from \(from) to \(node)")
                 }
             }
-            before = book.current.apps
+            before = cache.current.apps
             for slot in slots where slot.service.lostAfter + Self.healingLimit == .seconds(second) {
                 // Skip apps with a rollout in progress, because the newest revision's `lost_after` applies to them.
                 guard before[slot.id.app]?.rollout == nil, !hosts.contains(where: { $0.running.contains("\(slot.id)") })

@@ -134,7 +134,7 @@ struct CommandLedger {
         enum Rule: String, CaseIterable {
             case start = "a daemon does not start"
             case different = "the stores of connected nodes differ"
-            case book = "an app book differs from its store"
+            case cache = "an app cache differs from its store"
             case lost = "an acknowledged command is lost"
             case reversed = "an automatic action reversed an outcome that was reported to a user"
             case foreign = "a record is the result of no command"

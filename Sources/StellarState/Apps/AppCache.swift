@@ -38,7 +38,7 @@ package struct AppCache: Sendable {
 /// Keeps an ``AppCache`` in step with the store, and publishes the names of the apps that change.
 package final class LiveAppCache: Sendable {
     package let store: any StorePort
-    let cache = Mutex(AppCache())
+    let state = Mutex(AppCache())
     private let feeds: [TableFeed]
     private let readers = FeedReaders<AppFeed.Backlog>()
     private let clock: HostClock
@@ -53,7 +53,7 @@ package final class LiveAppCache: Sendable {
         ]
     }
 
-    package var current: AppCache { cache.withLock { $0 } }
+    package var current: AppCache { state.withLock { $0 } }
 
     /// The names of the apps that change from now on.
     package func changes() -> AppFeed { AppFeed(reader: readers.reader(AppFeed.Backlog())) }
@@ -91,7 +91,7 @@ package final class LiveAppCache: Sendable {
     @discardableResult
     private func update(_ name: String, arrival: Int64?) -> Bool {
         // Read under the lock, so that a slow caller cannot overwrite a newer state.
-        let (hasChanged, error) = cache.withLock {
+        let (hasChanged, error) = state.withLock {
             ($0.update(name, from: store.records(of: name), arrival: arrival), $0.undecodable[name])
         }
         if hasChanged, let error {

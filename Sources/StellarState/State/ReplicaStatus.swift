@@ -67,12 +67,12 @@ package struct ReplicaStatus: StoredValue {
 
 extension StorePort {
     /// The status that a node reports for one of its replicas.
-    package func fact(of id: ContainerID, on node: String) -> ReplicaStatus? {
+    package func status(of id: ContainerID, on node: String) -> ReplicaStatus? {
         get(NestedKey(node, id), from: Tables.replicas)
     }
 
     /// The status of a replica and when it was reported, in seconds since 1970.
-    package func report(of id: ContainerID, on node: String) -> (fact: ReplicaStatus, time: Int64)? {
+    package func report(of id: ContainerID, on node: String) -> (status: ReplicaStatus, time: Int64)? {
         row(NestedKey(node, id), in: Tables.replicas).map { ($0.value, Int64($0.stamp.milliseconds / 1000)) }
     }
 }

@@ -21,11 +21,11 @@ package struct VolumeStatus: StoredValue {
 package struct NodeVolume: Sendable, Hashable {
     package var id: VolumeID
     package var node: String
-    package var fact: VolumeStatus
+    package var status: VolumeStatus
 
     /// Throws if the volume needs the role admin and the requester does not have it.
     package func checkAccess(by requester: Requester) throws(Cause) {
-        guard fact.needsAdmin == true else { return }
+        guard status.needsAdmin == true else { return }
         try requester.requireAdmin(because: "volume \(id) on \(node) has the data of a privileged service")
     }
 }
@@ -35,9 +35,9 @@ extension StorePort {
     /// first.
     package func volumes(of node: String? = nil) -> [NodeVolume] {
         let all = node.map { rows(in: Tables.volumes, under: $0) } ?? rows(in: Tables.volumes)
-        return all.map { NodeVolume(id: $0.key.child, node: $0.key.parent, fact: $0.value) }.sorted { left, right in
+        return all.map { NodeVolume(id: $0.key.child, node: $0.key.parent, status: $0.value) }.sorted { left, right in
             left.id != right.id
-                ? left.id < right.id : (left.fact.usedAt ?? 0, right.node) > (right.fact.usedAt ?? 0, left.node)
+                ? left.id < right.id : (left.status.usedAt ?? 0, right.node) > (right.status.usedAt ?? 0, left.node)
         }
     }
 

@@ -162,9 +162,9 @@ struct DaemonChecksTests {
 
     @Test func aBookThatDiffersFromItsStore() async throws {
         let found = try await violations { cluster in
-            cluster.lives[2]?.daemon?.reconciler.book.cache.withLock { _ = $0.update("shop", from: nil, arrival: nil) }
+            cluster.lives[2]?.daemon?.reconciler.cache.state.withLock { _ = $0.update("shop", from: nil, arrival: nil) }
         }
-        #expect(found.contains(.book))
+        #expect(found.contains(.cache))
     }
 
     @Test func aReportedRolloutThatEndedOtherwise() async throws {

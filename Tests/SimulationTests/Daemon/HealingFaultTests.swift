@@ -84,7 +84,7 @@ struct HealingFaultTests {
             cluster.powerOff(2)
             // Until one node has the caretaker's decision.
             _ = cluster.run(within: .seconds(60), every: .milliseconds(1)) {
-                cluster.lives.contains { $0?.daemon?.apps.book.current.apps["shop"]?.moves.isEmpty == false }
+                cluster.lives.contains { $0?.daemon?.apps.cache.current.apps["shop"]?.moves.isEmpty == false }
             }
             try cluster.deploy("2", replicas: 4, on: node, seconds: 90)
             return cluster.versions

@@ -57,7 +57,7 @@ struct LeaseFaultTests {
             try cluster.deploy("1", Self.once, replicas: 1)
             cluster.hosts[cluster.home].faults.broken = ["list", "get", "stop", "delete"]
             cluster.run(for: .seconds(200))
-            let moves = cluster.lives[0]?.daemon?.apps.book.current.apps["shop"]?.moves.values.map(\.tried)
+            let moves = cluster.lives[0]?.daemon?.apps.cache.current.apps["shop"]?.moves.values.map(\.tried)
             return (cluster.versions, moves)
         }
         #expect(found == (["1"], [[]]))
@@ -77,7 +77,7 @@ struct LeaseFaultTests {
             }
             cluster.powerOff(try #require(lost))
             cluster.run(for: .seconds(150))
-            let moves = cluster.lives[cluster.up[0]]?.daemon?.apps.book.current.apps["shop"]?.moves.values.map(\.tried)
+            let moves = cluster.lives[cluster.up[0]]?.daemon?.apps.cache.current.apps["shop"]?.moves.values.map(\.tried)
             return (cluster.versions.count, moves)
         }
         // The paused rollout has an extra replica, so the lost node had two of four.

@@ -22,7 +22,7 @@ struct WrongClockTests {
     private static func replicas(_ cluster: ClusterSimulation) -> Set<Int> {
         Set(
             cluster.lives.map { life in
-                life?.daemon?.reconciler.book.current.apps["shop"]?.app.service(named: "web")?.replicas ?? -1
+                life?.daemon?.reconciler.cache.current.apps["shop"]?.app.service(named: "web")?.replicas ?? -1
             }
         )
     }

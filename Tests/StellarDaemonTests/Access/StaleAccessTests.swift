@@ -52,7 +52,7 @@ struct StaleAccessTests {
                 let volumes = HostVolumes(
                     directory: directory,
                     node: "n1",
-                    book: node.reconciler.book,
+                    cache: node.reconciler.cache,
                     policy: PrivilegePolicy(),
                     containers: { [] },
                     logger: FakeClusterNode.silent

@@ -56,10 +56,10 @@ import Testing
         try await with { fixture in
             let added = try await fixture.plugin("ADD", fixture.identity + fixture.trust)
             #expect(added.status == 0 && added.output.contains(#""address": "10.213.0.2/24""#), "\(added.output)")
-            #expect(fixture.daemon.books.ids == ["demo.web.0"])
+            #expect(fixture.daemon.addresses.ids == ["demo.web.0"])
             let deleted = try await fixture.plugin("DEL", fixture.identity + #","skip_verify":true"#)
             #expect(deleted.status == 0 && deleted.output == "", "\(deleted.output)")
-            #expect(fixture.daemon.books.ids == [])
+            #expect(fixture.daemon.addresses.ids == [])
         }
     }
 
@@ -69,7 +69,7 @@ import Testing
             let socket = #","socket":"\#(fixture.directory)/d.sock""#
             let added = try await fixture.plugin("ADD", socket)
             #expect(added.status == 0, "\(added.output)")
-            #expect(fixture.daemon.books.ids == ["demo.web.0"])
+            #expect(fixture.daemon.addresses.ids == ["demo.web.0"])
         }
     }
 
@@ -89,7 +89,7 @@ import Testing
                 #expect(failed.output.contains(reason), "\(more): \(failed.output)")
                 #expect(failed.output.hasPrefix(#"{"code":100,"msg":""#), "\(failed.output)")
             }
-            #expect(fixture.daemon.books.ids == [])
+            #expect(fixture.daemon.addresses.ids == [])
         }
     }
 }

@@ -51,7 +51,7 @@ struct ContainerNetworkTests {
             do {
                 try await network.prepare()
                 try await body(fixture)
-                #expect(daemon.books.ids == [], "addresses that were not freed")
+                #expect(daemon.addresses.ids == [], "addresses that were not freed")
                 #expect(try await network.attachedIDs() == [])
             } catch {
                 Issue.record(error)
@@ -424,7 +424,7 @@ struct ContainerNetworkTests {
                     try await fixture.network.detach("stays")
                     #expect(try await !fixture.network.check("stays"))
                     // The caller frees the address.
-                    fixture.daemon.books.release("stays")
+                    fixture.daemon.addresses.release("stays")
                 }
             }
         }

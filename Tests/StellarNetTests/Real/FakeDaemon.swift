@@ -10,7 +10,7 @@ import Synchronization
 /// The daemon's Network service, as far as `stellar-cni-ipam` uses it, on a unix socket: an address pool behind gRPC.
 final class FakeDaemon: Sendable {
     let nodeID: String
-    let books: Books
+    let addresses: Addresses
     /// With TLS, the TCP address beside its socket.
     let address: RPCAddress?
     private let server: RPCServer
@@ -23,8 +23,8 @@ final class FakeDaemon: Sendable {
         tls: RPCTLSConfiguration.Server? = nil
     ) async throws {
         self.nodeID = nodeID
-        let pool = Books(AddressPool(subnet: subnet))
-        books = pool
+        let pool = Addresses(AddressPool(subnet: subnet))
+        addresses = pool
         let service = RPCService(
             name: "stellar.services.network.v1.Network",
             methods: [
@@ -56,7 +56,7 @@ final class FakeDaemon: Sendable {
     }
 
     /// The pool, shared by calls.
-    final class Books: Sendable {
+    final class Addresses: Sendable {
         private let pool: Mutex<AddressPool>
 
         init(_ pool: AddressPool) {

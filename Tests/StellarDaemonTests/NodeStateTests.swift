@@ -9,7 +9,7 @@ import Testing
 @testable import StellarState
 
 @Suite(.timeLimit(.minutes(10)))
-struct BooksTests {
+struct NodeStateTests {
     private func with(_ body: (Database) async throws -> Void) async throws {
         try await TemporaryDirectory.with { path in
             let database = try await Database.open(path: path + "/test.db")
@@ -18,27 +18,27 @@ struct BooksTests {
         }
     }
 
-    private func book(
+    private func allocator(
         _ database: Database,
         _ subnet: String? = "172.16.0.0/22",
         node: String = "n"
     ) async throws -> IPAllocator {
-        let book = IPAllocator(store: try await ReplicatedStore.alone(database, node: node), database: database)
-        try await book.load()
-        if let subnet { try await book.use(try IPv4Subnet.parse(subnet)) }
-        return book
+        let addresses = IPAllocator(store: try await ReplicatedStore.alone(database, node: node), database: database)
+        try await addresses.load()
+        if let subnet { try await addresses.use(try IPv4Subnet.parse(subnet)) }
+        return addresses
     }
 
     @Test func addressesSurviveAndStayWithTheirContainers() async throws {
         try await with { database in
-            let first = try await book(database, node: "a.b")
+            let first = try await allocator(database, node: "a.b")
             let given = try await first.allocate(["x.y.0", "b.x.y.0"], node: "a.b")
             // Node "a" with id "b.x.y.0" is not node "a.b" with id "x.y.0".
-            let other = try await book(database, "172.16.4.0/22", node: "a")
+            let other = try await allocator(database, "172.16.4.0/22", node: "a")
             _ = try await other.allocate(["b.x.y.0"], node: "a")
 
             // Also before it has a subnet again.
-            let second = try await book(database, nil, node: "a.b")
+            let second = try await allocator(database, nil, node: "a.b")
             #expect(await second.address(of: "x.y.0", node: "a.b") == given["x.y.0"])
             #expect(try await second.use(try IPv4Subnet.parse("172.16.0.0/22")) == false)
             #expect(await second.address(of: "x.y.0", node: "a.b") == given["x.y.0"])
@@ -46,7 +46,7 @@ struct BooksTests {
             try await second.release("x.y.0", node: "a.b")
             try await second.release("x.y.0", node: "a.b")
             #expect(await second.address(of: "x.y.0", node: "a.b") == nil)
-            let third = try await book(database, "172.16.4.0/22", node: "a")
+            let third = try await allocator(database, "172.16.4.0/22", node: "a")
             #expect(await third.address(of: "b.x.y.0", node: "a")?.description == "172.16.4.2")
         }
     }
@@ -54,14 +54,14 @@ struct BooksTests {
     @Test func existingAddressesAreKept() async throws {
         for subnet in ["172.16.0.0/22", nil] {
             try await with { database in
-                let first = try await book(database, subnet)
+                let first = try await allocator(database, subnet)
                 try await first.keep(IPv4Address(172, 16, 0, 7), of: "a", node: "n")
                 // Another container has the address, it is another node's, or the container has one.
                 try await first.keep(IPv4Address(172, 16, 0, 7), of: "b", node: "n")
                 try await first.keep(IPv4Address(172, 16, 0, 8), of: "c", node: "other")
                 try await first.keep(IPv4Address(172, 16, 0, 9), of: "a", node: "n")
                 #expect(await first.ids(node: "n") == ["a"])
-                let second = try await book(database)
+                let second = try await allocator(database)
                 #expect(await second.address(of: "a", node: "n") == IPv4Address(172, 16, 0, 7))
                 try await second.keep(IPv4Address(10, 0, 0, 1), of: "d", node: "n")
                 #expect(await second.ids(node: "n") == ["a"])
@@ -71,21 +71,21 @@ struct BooksTests {
 
     @Test func aSubnetChangeReplacesAddressesForGood() async throws {
         try await with { database in
-            let first = try await book(database)
+            let first = try await allocator(database)
             _ = try await first.allocate(["a", "b"], node: "n")
             #expect(try await first.use(try IPv4Subnet.parse("172.16.4.0/22")))
             #expect(await first.ids(node: "n").isEmpty)
             #expect(try await first.allocate(["b"], node: "n") == ["b": IPv4Address(172, 16, 4, 2)])
-            let second = try await book(database, nil)
+            let second = try await allocator(database, nil)
             #expect(await second.ids(node: "n") == ["b"])
         }
     }
 
     @Test func concurrentRequestsGetDifferentAddresses() async throws {
         try await with { database in
-            let book = try await book(database)
+            let allocator = try await allocator(database)
             let addresses = try await withThrowingTaskGroup(of: [String: IPv4Address].self) { group in
-                for number in 0..<50 { group.addTask { try await book.allocate(["c\(number)"], node: "n") } }
+                for number in 0..<50 { group.addTask { try await allocator.allocate(["c\(number)"], node: "n") } }
                 return try await group.reduce(into: Set<IPv4Address>()) { $0.formUnion($1.values) }
             }
             #expect(addresses.count == 50)
@@ -94,15 +94,17 @@ struct BooksTests {
 
     @Test func exhaustionAndUnknownNodesHaveTheirCodes() async throws {
         try await with { database in
-            let book = try await book(database, "10.0.0.0/29")
+            let addresses = try await allocator(database, "10.0.0.0/29")
             let full = await #expect(throws: AddressError.self) {
-                try await book.allocate((0..<9).map { "c\($0)" }, node: "n")
+                try await addresses.allocate((0..<9).map { "c\($0)" }, node: "n")
             }
             #expect(full?.code == .resourceExhausted)
-            #expect(await book.ids(node: "n").isEmpty)
-            let unknown = await #expect(throws: AddressError.self) { try await book.allocate(["c"], node: "other") }
+            #expect(await addresses.ids(node: "n").isEmpty)
+            let unknown = await #expect(throws: AddressError.self) {
+                try await addresses.allocate(["c"], node: "other")
+            }
             #expect(unknown?.code == .failedPrecondition)
-            let early = try await self.book(database, nil)
+            let early = try await self.allocator(database, nil)
             let none = await #expect(throws: AddressError.self) { try await early.allocate(["c"], node: "n") }
             #expect(none?.code == .unavailable)
             await early.beforeAllocating { throw AddressError(.unavailable, "in dispute") }
@@ -156,11 +158,11 @@ struct BooksTests {
         }
     }
 
-    @Test func slotFactKeepsItsStoredFormAndAnUnknownState() throws {
+    @Test func replicaStatusKeepsItsStoredFormAndAnUnknownState() throws {
         let text = #"{"endpoints":[],"pid":0,"reason":"","restarts":0,"startedAt":0,"state":"running"}"#
-        let fact = ReplicaStatus(SlotStatus(state: .running), endpoints: [])
-        #expect(String(decoding: fact.encoded, as: UTF8.self) == text)
-        #expect(ReplicaStatus(Array(text.utf8)) == fact)
+        let status = ReplicaStatus(SlotStatus(state: .running), endpoints: [])
+        #expect(String(decoding: status.encoded, as: UTF8.self) == text)
+        #expect(ReplicaStatus(Array(text.utf8)) == status)
         let later = Array(text.replacing("running", with: "hibernating").utf8)
         let unknown = try #require(ReplicaStatus(later))
         #expect(unknown.state == .unknown("hibernating") && unknown.summary == "hibernating")
