@@ -21,8 +21,10 @@ struct AppWriter {
         desired?.requester = Requester.current.name
         let versions = placementVersions(of: name, replicas: desired?.assignment ?? Assignment())
         desired?.placementVersions = versions
+        desired?.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
         let history = AppHistory.changes(to: name, from: previous, to: desired, in: context.store)
-        let changes = [Tables.apps.put(desired, at: name)] + history
+        var changes = [Tables.apps.put(desired, at: name)] + history
+        if desired?.rollout == nil { changes.append(Tables.confirmed.put(desired, at: name)) }
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
         context.events.add(name, desired?.commandText ?? "delete")
         logEvents(from: previous, to: desired)
@@ -40,6 +42,7 @@ struct AppWriter {
         if isWatched, desired.rollout?.state != .running { rank = .reported }
         let key = RolloutStatusKey(app: name, command: basis.command, rank: rank)
         var changes = [Tables.rollouts.put(desired, at: key)]
+        if rank == .reported, desired.hasSucceeded { changes.append(Tables.confirmed.put(desired, at: name)) }
         if let previous, previous.rollbackReason.isEmpty, !desired.rollbackReason.isEmpty {
             changes += AppHistory.mark(previous, failure: desired.rollbackReason, in: context.store)
         }

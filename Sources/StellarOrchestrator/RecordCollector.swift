@@ -66,6 +66,10 @@ extension ObsoleteRecords {
             guard let key = Tables.rollouts.key(of: entry) else { continue }
             add(entry, of: key.app, writtenAfter: key.command, in: store) { _ in true }
         }
+        // A rollout can finish on one node after another has deleted the app.
+        for entry in store.entries(in: Tables.confirmed) {
+            add(entry, of: entry.key.key, writtenAfter: .init(stamp: .zero, origin: ""), in: store) { $0.value == nil }
+        }
         for row in store.rows(in: Tables.placements) {
             let (key, entry) = (row.key, row.entry)
             add(entry, of: key.replica.app, writtenAfter: row.value.command, in: store) { revision in

@@ -169,7 +169,8 @@ final class FakeNodes: Sendable {
     func exchange(_ one: String, _ other: String) async throws {
         let (one, other) = (try self[one], try self[other])
         let buckets = [
-            StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements, StoreBucket.history, StoreBucket.nodes,
+            StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements, StoreBucket.confirmed, StoreBucket.history,
+            StoreBucket.nodes,
         ]
         try await other.store.take(one.store.everything.filter { buckets.contains($0.key.bucket) })
         try await one.store.take(other.store.everything.filter { buckets.contains($0.key.bucket) })

@@ -53,6 +53,15 @@ struct CommandLedger {
             }
         }
 
+        /// Whether this command, rather than an automatic rollback, may be the reason why `earlier` no longer applies.
+        func mayHaveReplaced(_ earlier: Command) -> Bool {
+            if let version, let other = earlier.version, version >= other { return version != other }
+            if case .failed(let error) = outcome, error.message.hasSuffix("was rolled back"), case .create = kind {
+                return mayRepeat
+            }
+            return endTime >= earlier.time || mayRepeat
+        }
+
         /// The version that the command wrote, or nil if it was not acknowledged or wrote no revision.
         var version: AppVersion.Write? {
             if case .acknowledged(let version) = outcome { version } else { nil }
@@ -221,6 +230,16 @@ struct CommandLedger {
         let all = commands.filter { $0.app == desired.app.name }
         var reversed = all.filter {
             $0.report?.command == latest && $0.report != RolloutReport(desired, command: latest)
+        }
+        // A deploy that is rolled back must not take an earlier, successful one with it.
+        let deploys = all.filter { if case .create = $0.kind { !$0.isGone } else { false } }
+        if !desired.rollbackReason.isEmpty, desired.rollout == nil,
+            let version = deploys.compactMap(\.version).max(),
+            let deploy = deploys.first(where: { $0.version == version }), case .create(let app) = deploy.kind,
+            app.services.map(\.image) != desired.app.services.map(\.image),
+            !all.contains(where: { $0.mayHaveReplaced(deploy) })
+        {
+            reversed.append(deploy)
         }
         let moves = all.filter { if case .move = $0.kind { true } else { false } }
         if let move = moves.last, case .move(let id, let node) = move.kind, case .acknowledged = move.outcome {

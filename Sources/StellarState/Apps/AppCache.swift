@@ -50,6 +50,7 @@ package final class LiveAppCache: Sendable {
         self.logger = logger
         feeds = [
             store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
+            store.changes(in: Tables.confirmed),
         ]
     }
 
@@ -82,7 +83,7 @@ package final class LiveAppCache: Sendable {
     private func apps(changedBy news: StoreNews) -> Set<String> {
         switch news {
         case .entries(let entries):
-            // The keys of all three tables begin with the app's name.
+            // The keys of all four tables begin with the app's name.
             Set(entries.map { String($0.key.key.prefix { $0 != "/" && $0 != "." }) })
         case .everything: Set(store.keys(in: Tables.apps)).union(current.versions.keys)
         }

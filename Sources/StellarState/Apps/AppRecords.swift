@@ -7,6 +7,7 @@ package import StellarStore
 /// |---|---|---|
 /// | revision | user commands | the later command wins |
 /// | rollout status | the rollout controller | the higher ``RolloutStatusKey/Rank`` wins, then the later write |
+/// | confirmed state | commands that succeed | the later write wins; it replaces a rollback that did not know about it |
 /// | placement | the rescheduler, volume moves | the higher ``PlacementVersion`` wins, for that replica only |
 ///
 /// Entries arrive one by one and in any order. So a revision and a rollout status each contain a complete, valid placement,
@@ -19,6 +20,8 @@ package struct AppRecords: Sendable, Hashable {
     package private(set) var revision: StoreEntry
     /// The winning status of the revision's rollout.
     package private(set) var status: StoreEntry?
+    /// The last state that a user was told had succeeded.
+    private var confirmed: StoreEntry?
     /// The winning record of each replica that has one.
     private var placements: [ContainerID: PlacementRecord] = [:]
 
@@ -41,6 +44,8 @@ package struct AppRecords: Sendable, Hashable {
                 guard best.map({ $0 < (key.rank, write) }) ?? true else { continue }
                 best = (key.rank, write)
                 status = entry
+            } else if Tables.confirmed.key(of: entry) == app {
+                confirmed = entry
             } else if let key = Tables.placements.key(of: entry), key.replica.app == app {
                 let version = PlacementVersion(generation: key.generation, write: write)
                 guard placements[key.replica].map({ $0.version < version }) ?? true else { continue }
@@ -56,14 +61,16 @@ package struct AppRecords: Sendable, Hashable {
         let newest = placements.values.sorted { $0.version.write > $1.version.write }.prefix(
             Self.maximumPlacementsPerCall
         )
-        return [revision] + [status].compactMap { $0 } + newest.map(\.entry)
+        return [revision] + [status, confirmed].compactMap { $0 } + newest.map(\.entry)
     }
 
     package var version: AppVersion {
-        AppVersion(
+        // The confirmed state can only matter after a rollout status.
+        let amendments = placements.values.map(\.entry) + [confirmed].compactMap { status == nil ? nil : $0 }
+        return AppVersion(
             command: AppVersion.Write(revision),
             status: status.map { AppVersion.Write($0) },
-            placements: placements.values.reduce(0) { $0 &+ $1.entry.stamp.rawValue }
+            placements: amendments.reduce(0) { $0 &+ $1.stamp.rawValue }
         )
     }
 
@@ -76,7 +83,7 @@ package struct AppRecords: Sendable, Hashable {
     /// - Throws: `DecodingError` if a record is malformed, or was written by a newer release.
     package func merged() throws -> DesiredApp? {
         guard let value = (status ?? revision).value else { return nil }
-        var desired = try DesiredApp(decoding: value)
+        var desired = try correctingRollback(try DesiredApp(decoding: value))
         guard desired.app.name == app, desired.rollout?.former.isEmpty != true else {
             throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "invalid record for \(app)"))
         }
@@ -97,6 +104,22 @@ package struct AppRecords: Sendable, Hashable {
         desired.moves = desired.moves.filter { desired.assignment[$0.key] != nil }
         desired.countGlobalReplicas()
         return desired
+    }
+
+    /// A rollback returns to the revision that its command knew. If another command has succeeded in the meantime, on the other
+    /// side of a network partition for example, the app must return to that command's state instead.
+    private func correctingRollback(_ desired: DesiredApp) throws -> DesiredApp {
+        guard status != nil, !desired.rollbackReason.isEmpty, !desired.isRollbackRequested,
+            let confirmed, let value = confirmed.value,
+            desired.confirmed.map({ $0 < AppVersion.Write(confirmed) }) ?? true
+        else { return desired }
+        var corrected = try DesiredApp(decoding: value)
+        corrected.command = desired.command
+        corrected.requester = desired.requester
+        corrected.rollbackReason = desired.rollbackReason
+        corrected.isRollbackRequested = false
+        corrected.confirmed = AppVersion.Write(confirmed)
+        return corrected
     }
 }
 
@@ -216,6 +239,7 @@ extension StorePort {
         guard let revision = entry(app, in: Tables.apps) else { return nil }
         let others =
             entries(in: Tables.rollouts, prefix: app + "/") + entries(in: Tables.placements, prefix: app + ".")
+            + [entry(app, in: Tables.confirmed)].compactMap { $0 }
         return AppRecords(revision: revision, others: others)
     }
 }

@@ -29,7 +29,7 @@ package struct AppVersion: Sendable, Hashable {
     package var command: Write
     /// The rollout status that won the merge; nil if the command has none.
     package var status: Write?
-    /// A checksum of the placement records' stamps.
+    /// A checksum of the stamps of the placement records and the confirmed state.
     package var placements: UInt64
 
     package init(command: Write, status: Write?, placements: UInt64) {

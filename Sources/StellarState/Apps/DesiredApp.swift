@@ -31,6 +31,8 @@ package struct DesiredApp: StoredValue {
     package var rollbackReason = ""
     /// Whether the latest command was `sctl apps rollout undo`, for which a rollback counts as success.
     package var isRollbackRequested = false
+    /// The app's latest confirmed state when the command ran; see ``AppRecords``.
+    package var confirmed: AppVersion.Write?
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
         self.app = app

@@ -9,7 +9,8 @@ import StellarStore
 package enum Tables {
     /// Datastore writes, restores and `sctl cluster forget` take their rules from this list.
     package static let all: [TableLayout] = [
-        apps.layout, rollouts.layout, placements.layout, history.layout, pendingCommands(of: Never.self).layout,
+        apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout,
+        pendingCommands(of: Never.self).layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         replicas.layout, volumes.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
@@ -19,7 +20,7 @@ package enum Tables {
     ]
 
     // MARK: Apps
-    // `AppRecords` explains how the first three are merged.
+    // `AppRecords` explains how the first four are merged.
 
     /// The result of each app's latest command, by app.
     package static let apps = Table<String, DesiredApp>(
@@ -31,6 +32,13 @@ package enum Tables {
     package static let rollouts = Table<RolloutStatusKey, DesiredApp>(
         "rollouts",
         bucket: StoreBucket.rollouts,
+        codec: .json,
+        restore: .replace
+    )
+    /// The last state of each app that a user was told had succeeded, by app.
+    package static let confirmed = Table<String, DesiredApp>(
+        "confirmed app states",
+        bucket: StoreBucket.confirmed,
         codec: .json,
         restore: .replace
     )

@@ -5,6 +5,8 @@ package enum StoreBucket {
     package static let placements = "stellar.v1.placements"
     /// The status of rollouts.
     package static let rollouts = "stellar.v1.rollouts"
+    /// The last state of each app that a user was told had succeeded.
+    package static let confirmed = "stellar.v1.confirmed"
     /// The versions that apps have had.
     package static let history = "stellar.v1.history"
     package static let network = "stellar.v1.services.network"

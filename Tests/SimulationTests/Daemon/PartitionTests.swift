@@ -60,6 +60,25 @@ struct PartitionTests {
         #expect(try await rollOut(seed: seed, sickOn: [0, 1]) == (false, ["2"], ["1", "1", "1"], 1))
     }
 
+    @Test(arguments: ClusterSimulation.seeds)
+    func aDeployThatFailsOnAnIsolatedNodeDoesNotUndoAnEarlierOne(seed: UInt64) async throws {
+        let second = try ClusterSimulation.shop("2", Self.healthCheck)
+        let third = try ClusterSimulation.shop("3", Self.healthCheck)
+        let found = try await ClusterSimulation.with(seed) { cluster in
+            try cluster.deploy("1", Self.healthCheck)
+            cluster.hosts[2].faults.sickArgument = "3"
+            cluster.cutOff(2)
+            cluster.run(for: .seconds(120))
+            cluster.command(seconds: 120) { try await $0.create(second) { _ in } }
+            cluster.command(on: 2, seconds: 300) { _ = try? await $0.create(third) { _ in } }
+            let sides = [0, 2].map { cluster.shop(on: $0)?.app.services[0].process.args }
+            cluster.reconnect()
+            cluster.run(for: .seconds(180))
+            return (sides, cluster.versions)
+        }
+        #expect(found == ([["2"], ["1"]], ["2", "2", "2"]))
+    }
+
     @Test(arguments: ClusterSimulation.seeds, ["reschedule", "scale", "deploy"])
     func anIsolatedNodeDoesNotUndoAVolumeMove(seed: UInt64, action: String) async throws {
         func shop(_ version: String) throws -> App {
