@@ -46,7 +46,7 @@ extension Reconciler {
     /// Writes the replica statuses that have changed, and returns the new entries.
     func writeStatus() async throws -> [StoreEntry] {
         let changes = statusChanges()
-        return changes.isEmpty ? [] : try await store.write(changes, durability: .lazy) { _ in }
+        return changes.isEmpty ? [] : try await store.write(changes, durability: .lazy)
     }
 
     /// Writes the replica statuses that have changed.

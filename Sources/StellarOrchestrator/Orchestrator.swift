@@ -5,11 +5,15 @@ package import StellarSystem
 
 /// Decides what runs where. Every node has one, and only orchestrators write desired state.
 package struct Orchestrator: Sendable {
+    /// How long the controllers wait for a first sync with another node.
+    private static let exchangeTimeout = Duration.seconds(10)
+
     package let context: OrchestratorContext
     package let commands: CommandRunner
     package let restarts: ReplicaRestarter
     package let volumeMover: VolumeMover
     package let maintenance: NodeMaintenance
+    let rescheduler: Rescheduler
     private let rollouts: RolloutController
 
     package init(_ context: OrchestratorContext) {
@@ -19,25 +23,20 @@ package struct Orchestrator: Sendable {
         restarts = ReplicaRestarter(context: context)
         volumeMover = VolumeMover(context: context)
         maintenance = NodeMaintenance(context: context)
+        rescheduler = Rescheduler(context: context, volumeMoves: volumeMover.active)
     }
 
     /// Runs the controllers until cancelled.
     package func run() async {
-        await waitForPeers()
+        // A disk restored from a backup may list work that finished long ago.
+        await context.store.waitForExchange(within: Self.exchangeTimeout, clock: context.clock) {
+            context.store.machines.contains { $0 != context.node.id }
+        }
         await withDiscardingTaskGroup { group in
             group.addTask { await commands.resumePending() }
             group.addTask { await rollouts.run() }
-            group.addTask { await Rescheduler(context: context, volumeMoves: volumeMover.active).run() }
+            group.addTask { await rescheduler.run() }
             group.addTask { await RecordCollector(context: context).run() }
-        }
-    }
-
-    /// Waits up to ten seconds for a first sync. A disk restored from a backup may list work that finished long ago.
-    private func waitForPeers() async {
-        let (store, clock) = (context.store, context.clock)
-        let end = clock.now + .seconds(10)
-        while !store.hasExchanged, clock.now < end, store.machines.contains(where: { $0 != context.node.id }) {
-            guard (try? await clock.sleep(for: .milliseconds(100))) != nil else { return }
         }
     }
 }
@@ -46,6 +45,8 @@ package struct Orchestrator: Sendable {
 package protocol OrchestratorEnvironment: Sendable {
     /// All nodes that gossip knows, with this node first.
     func nodes() async -> [NodeView]
+    /// Yields whenever a node joins, leaves, fails or changes its metadata. It does not yield when a node becomes suspect.
+    func nodeChanges() -> any AsyncSequence & Sendable
     /// A client for another node's agent.
     func agent(of node: NodeView) -> any AppNode
     /// Whether this node has lost its own network link, in which case the other nodes have not failed.

@@ -9,14 +9,15 @@ import StellarSystem
 /// Writes can arrive in any order. A node that received the deletion before the later command would briefly go back to an older
 /// state. So the node that ran the command deletes the records, and only after every node has that command.
 struct RecordCollector {
-    /// How often to look for obsolete records.
-    static let period = Duration.seconds(15)
+    /// How long to wait after a change, so that a deploy's writes are handled together, and before trying again.
+    private static let delay = Duration.seconds(15)
+    /// How often to look even if nothing has changed. No feed reports that the store has purged an app's tombstone.
+    private static let period = Duration.seconds(3600)
     /// How long to wait for the other nodes to confirm which writes they have.
     private static let confirmationTimeout = Duration.seconds(3)
 
     let context: OrchestratorContext
 
-    /// This runs on a timer because it waits for the other nodes' confirmations, which have no change feed.
     func run() async {
         let controller = Controller(
             failure: "cannot delete obsolete records",
@@ -24,22 +25,29 @@ struct RecordCollector {
             clock: context.clock,
             logger: context.logger
         )
-        await controller.run(waitsFirst: true) {
+        let store = context.store
+        let feeds = [
+            store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
+            store.changes(in: Tables.confirmed), store.changes(in: Tables.history),
+        ]
+        await controller.run(on: feeds) {
+            try await context.clock.sleep(for: Self.delay)
             try await correctHistory()
-            try await collect()
+            let hasSynced = store.hasSynced
+            if try await !collect() || !hasSynced { controller.wake() }
         }
     }
 
-    private func collect() async throws {
+    /// - Returns: false if obsolete records remain because a node has not confirmed the later command yet.
+    private func collect() async throws -> Bool {
         let store = context.store
         let obsolete = ObsoleteRecords(in: store)
-        guard !obsolete.entries.isEmpty,
-            await store.waitConverged(obsolete.command, within: Self.confirmationTimeout).allSatisfy({
-                $0.state == .reached
-            })
-        else { return }
+        guard !obsolete.entries.isEmpty else { return true }
+        let nodes = await store.waitConverged(obsolete.command, within: Self.confirmationTimeout)
+        guard nodes.allSatisfy({ $0.state == .reached }) else { return false }
         let unchanged = obsolete.entries.filter { store.entry($0.key.bucket, $0.key.key) == $0 }
-        try await store.write(unchanged.map { StoreChange($0.key, nil) }, durability: .lazy) { _ in }
+        try await store.write(unchanged.map { StoreChange($0.key, nil) }, durability: .lazy)
+        return true
     }
 
     /// Clears the failure that an isolated node recorded for a revision whose rollout succeeded elsewhere.

@@ -54,9 +54,10 @@ extension ClusterSimulation {
         }
     }
 
-    /// Delivers gossip messages and membership changes to each node's store.
+    /// Delivers gossip messages and membership changes to each node's store and orchestrator.
     private func deliverReports() {
         for (index, report) in gossip.takeReports() {
+            if case .event = report { lives[index]?.nodeChanges.continuation.yield() }
             guard let receive = lives[index]?.report else { continue }
             switch report {
             case .message(let bytes): receive(.message(bytes))

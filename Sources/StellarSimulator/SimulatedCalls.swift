@@ -127,6 +127,7 @@ struct SimulatedEnvironment: OrchestratorEnvironment {
     let proxyPorts: [UInt16] = [80, 443]
 
     func nodes() -> [NodeView] { cluster.views(of: life.index) }
+    func nodeChanges() -> any AsyncSequence & Sendable { life.nodeChanges.stream }
 
     func agent(of node: NodeView) -> any AppNode {
         SimulatedRemoteNode(life: life, index: cluster.index(of: node.id), cluster: cluster)

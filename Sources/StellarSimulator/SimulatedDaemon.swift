@@ -107,6 +107,8 @@ final class SimulatedLife: @unchecked Sendable {  // why: one thread runs a simu
     var daemon: SimulatedDaemon?
     var database: Database?
     var report: (@Sendable (StoreGossipNews) -> Void)?
+    /// Tells the orchestrator that gossip's member list has changed.
+    let nodeChanges = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
     private(set) var disk: DiskExecutor
 
     init(_ index: Int, _ executor: LifeExecutor, _ disk: DiskExecutor) {

@@ -473,7 +473,8 @@ struct AppsOnManyNodesTests {
                 directory: first.directory,
                 gossip: gossip,
                 cache: first.reconciler.cache,
-                setUnreachable: { _ in }
+                setUnreachable: { _ in },
+                probe: { _ in .noResponse }
             )
             names.readAll()
             #expect(first.directory.records(of: "demo.web.stellar").map(\.type) == [.a])

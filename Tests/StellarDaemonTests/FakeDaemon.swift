@@ -22,13 +22,17 @@ struct FakeDaemon: Sendable {
     /// The events of containerd.
     var signals: AsyncStream<RuntimeSignal>.Continuation
     private var events: AsyncStream<RuntimeSignal>
+    /// Tells the orchestrator that the list of nodes has changed.
+    let nodeChanges = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
 
     private struct Environment: OrchestratorEnvironment {
         var remote: @Sendable (NodeView) -> any AppNode
         var members: @Sendable () async -> [NodeView]
+        var changes: AsyncStream<Void>
         let proxyPorts: [UInt16] = []
 
         func nodes() async -> [NodeView] { await members() }
+        func nodeChanges() -> any AsyncSequence & Sendable { changes }
         func agent(of node: NodeView) -> any AppNode { remote(node) }
         func isCutOff() -> Bool { false }
         func checkProxySettings(of app: App) {}
@@ -78,7 +82,7 @@ struct FakeDaemon: Sendable {
                 logger: logger
             ),
             cluster: FakeClusterPort(isWaiting: awaitsOthers),
-            environment: Environment(remote: remote, members: nodes),
+            environment: Environment(remote: remote, members: nodes, changes: nodeChanges.stream),
             events: EventLog { _ in },
             recordsWait: recordsWait,
             clock: .system,

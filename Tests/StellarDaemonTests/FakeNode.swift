@@ -33,7 +33,7 @@ struct FakeNode: Sendable {
             on: host,
             database,
             remote: { _ in NoNode() },
-            nodes: { [.own(node)] },
+            nodes: { NodeView.all([], own: node) },
             awaitsOthers: awaitsOthers,
             recordsWait: recordsWait
         )

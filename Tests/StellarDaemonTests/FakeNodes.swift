@@ -200,6 +200,7 @@ final class FakeNodes: Sendable {
             state.down.insert(name)
             if isSeen { state.dead.insert(name) }
         }
+        reportNodeChange()
     }
 
     func bringBack(_ name: String) {
@@ -207,6 +208,11 @@ final class FakeNodes: Sendable {
             state.down.remove(name)
             state.dead.remove(name)
         }
+        reportNodeChange()
+    }
+
+    private func reportNodeChange() {
+        for member in state.withLock({ $0.members.values }) { member.daemon.nodeChanges.continuation.yield() }
     }
 
     /// The running containers of each node.

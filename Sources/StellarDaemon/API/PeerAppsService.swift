@@ -70,7 +70,7 @@ struct PeerAppsService: Sendable {
         let own = self.node.reconciler.node.id
         let outcome = try await ProgressRelay.run(
             { progress in try await work { progress($0) } },
-            heartbeat: (nil as SlotProgress?, Self.heartbeat)
+            heartbeat: (nil as SlotProgress?, Self.heartbeat, node.reconciler.clock)
         ) { line in
             var event = PeerAppEvent()
             if let line { event.progress = line.message(own: own) }

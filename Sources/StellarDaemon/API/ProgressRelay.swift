@@ -1,3 +1,5 @@
+import StellarSystem
+
 /// Work that says how far it is, beside a reader of any speed.
 enum ProgressRelay {
     /// More lines than a slow reader takes are dropped, oldest first; the outcome always arrives.
@@ -8,7 +10,7 @@ enum ProgressRelay {
     /// - Parameter heartbeat: What is sent besides, at once and then so often, that the reader knows that there is somebody.
     static func run<Line: Sendable, Outcome: Sendable>(
         _ work: @escaping @Sendable (@escaping @Sendable (Line) -> Void) async throws -> Outcome,
-        heartbeat: (line: Line, every: Duration)? = nil,
+        heartbeat: (line: Line, every: Duration, clock: HostClock)? = nil,
         to send: (Line) async throws -> Void
     ) async throws -> Outcome {
         let (lines, continuation) = AsyncStream.makeStream(
@@ -21,7 +23,9 @@ enum ProgressRelay {
         }()
         async let _: Void = {
             guard let heartbeat else { return }
-            repeat { continuation.yield(heartbeat.line) } while (try? await Task.sleep(for: heartbeat.every)) != nil
+            repeat {
+                continuation.yield(heartbeat.line)
+            } while (try? await heartbeat.clock.sleep(for: heartbeat.every)) != nil
         }()
         for await line in lines { try await send(line) }
         return try await outcome

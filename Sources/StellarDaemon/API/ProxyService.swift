@@ -4,6 +4,7 @@ import StellarNet
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 /// `stellar.services.proxy.v1.Proxy`: this node's proxy.
@@ -119,7 +120,7 @@ struct ProxyService: Sendable {
             }
             guard request.follow else { return }
             limit = .max
-            try await Task.sleep(for: Self.logInterval)
+            try await cluster.clock.sleep(for: Self.logInterval)
         }
     }
 

@@ -40,7 +40,7 @@ final class Admissions: Sendable {
         var host: AccessWaitingHost
         var code: AdmissionCode
         var isAdmitted = false
-        let change = Alarm()
+        let change: Alarm
     }
 
     private let identity: NodeIdentity
@@ -52,6 +52,7 @@ final class Admissions: Sendable {
     /// Whether the admission window is for a caller (``NearbyHosts``).
     private let isNear: @Sendable (Caller) -> Bool
     private let events: EventLog?
+    private let clock: HostClock
     private let logger: Logger
     private let rate = Mutex(JoinRate())
     private let waiting = Mutex<[UInt64: Waiting]>([:])
@@ -65,8 +66,10 @@ final class Admissions: Sendable {
         state: @escaping @Sendable (String) async -> ClusterMember.State?,
         isNear: @escaping @Sendable (Caller) -> Bool,
         events: EventLog? = nil,
+        clock: HostClock = .system,
         logger: Logger
     ) {
+        self.clock = clock
         (self.identity, self.records, self.mode, self.events) = (identity, records, mode, events)
         (self.keys, self.state, self.isNear, self.logger) = (keys, state, isNear, logger)
     }
@@ -136,7 +139,7 @@ final class Admissions: Sendable {
     private func count(_ caller: Caller) throws -> String {
         guard caller.usesTLS else { throw AccessError(.failedPrecondition, "use TLS: the response has keys") }
         let address = HostPort(caller.address)?.host ?? caller.address
-        guard rate.withLock({ $0.allows(address, now: .now) }) else {
+        guard rate.withLock({ $0.allows(address, now: clock.now) }) else {
             throw AccessError(.resourceExhausted, "too many hosts ask to be admitted; try again in a moment")
         }
         return address
@@ -163,7 +166,7 @@ final class Admissions: Sendable {
                 return (hello, (Array(nonce), own))
             }
             group.addTask {
-                try await Task.sleep(for: Self.greetingLimit)
+                try await self.clock.sleep(for: Self.greetingLimit)
                 throw AccessError(.deadlineExceeded, "the host did not say who it is")
             }
             defer { group.cancelAll() }
@@ -259,7 +262,7 @@ final class Admissions: Sendable {
         let change = waiting.withLock { waiting -> Alarm? in
             let ofAddress = waiting.values.count { $0.host.address == address }
             guard waiting.count < Self.maximumWaiting, ofAddress < Self.maximumWaitingOfAddress else { return nil }
-            let host = Waiting(host: host, code: code)
+            let host = Waiting(host: host, code: code, change: Alarm(clock: clock))
             waiting[id] = host
             return host.change
         }
@@ -271,11 +274,11 @@ final class Admissions: Sendable {
                 "node": "\(name)", "address": "\(address)", "command": "sctl cluster admit \(name) \(code.text)",
             ]
         )
-        let end = ContinuousClock.now + Self.waitLimit
-        while ContinuousClock.now < end, !Task.isCancelled {
+        let end = clock.now + Self.waitLimit
+        while clock.now < end, !Task.isCancelled {
             if waiting.withLock({ $0[id]?.isAdmitted == true }) { return }
             if await windowAdmits(name, from: caller) { return }
-            change.set(.now + Self.windowPeriod)
+            change.set(clock.now + Self.windowPeriod)
             await change.wait()
         }
         try Task.checkCancellation()

@@ -53,7 +53,7 @@ struct AuthorityRotation: Sendable {
             if let failure = shares.firstFailure() {
                 throw AccessError(.unavailable, "\(failure); both authorities count until you repeat this")
             }
-            try await Task.sleep(for: Self.pause)
+            try await cluster.clock.sleep(for: Self.pause)
         }
         for token in credentials.records.allTokens() { try await credentials.records.setToken(token.id, nil) }
         for login in logins { try await credentials.records.remove(login) }

@@ -26,14 +26,15 @@ struct ClusterEntry: Sendable {
     /// Where the identity is to be, and the gossip keys.
     var directory: String
     var keyringFile: KeyringFile
+    var clock = HostClock.system
     var logger: Logger
 
     /// Whether one of the peers is in a cluster already. It gives up soon: on new hosts nobody is.
     func isCluster() async -> Bool {
-        let end = ContinuousClock.now + Self.limit
-        while !addresses.isEmpty, ContinuousClock.now < end {
+        let end = clock.now + Self.limit
+        while !addresses.isEmpty, clock.now < end {
             if await authority() != nil { return true }
-            try? await Task.sleep(for: Self.period)
+            try? await clock.sleep(for: Self.period)
         }
         return false
     }
@@ -71,7 +72,7 @@ struct ClusterEntry: Sendable {
                     }
                 }
             }
-            try await Task.sleep(for: Self.period)
+            try await clock.sleep(for: Self.period)
         }
     }
 

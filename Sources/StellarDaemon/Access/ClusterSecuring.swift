@@ -102,6 +102,7 @@ struct ClusterSecuring: Sendable {
                 // The nodes that ask are alive: they are those of the cluster.
                 state: { _ in nil },
                 isNear: { _ in false },
+                clock: cluster.clock,
                 logger: logger
             ),
             gossipKeys: GossipKeys(cluster: cluster, records: records, port: 0, logger: logger)
@@ -145,6 +146,7 @@ struct ClusterSecuring: Sendable {
             token: token,
             directory: identityPath,
             keyringFile: keyringFile,
+            clock: cluster.clock,
             logger: logger
         )
     }

@@ -20,6 +20,8 @@ struct ClusterEnvironment: OrchestratorEnvironment {
 
     func nodes() async -> [NodeView] { await cluster.nodes() }
 
+    func nodeChanges() -> any AsyncSequence & Sendable { cluster.gossip.changes() }
+
     func agent(of node: NodeView) -> any AppNode { RemoteNode(view: node, clients: cluster.clients) }
 
     func isCutOff() async -> Bool { await network.isCutOff }

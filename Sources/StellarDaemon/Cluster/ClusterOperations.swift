@@ -4,6 +4,7 @@ import StellarGossip
 import StellarRPC
 import StellarState
 import StellarStore
+import StellarSystem
 import SwiftProtobuf
 
 /// What all nodes do together: this one does its share, the others are called, and each outcome is reported.
@@ -13,6 +14,7 @@ struct ClusterOperations: Sendable {
     var keyring: KeyringKeeper
     var store: ReplicatedStore
     var clients: NodeClients
+    var clock = HostClock.system
     /// The longest wait for the response of a node.
     var limit = NodeClients.responseLimit
 

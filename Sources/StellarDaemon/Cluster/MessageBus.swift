@@ -1,6 +1,7 @@
 import StellarAPI
 import StellarCore
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
@@ -85,11 +86,11 @@ final class MessageBus: Sendable {
     func run(_ cluster: ClusterOperations) async {
         var silent: [String: ContinuousClock.Instant] = [:]
         for await message in outgoing {
-            silent = silent.filter { $0.value > .now }
+            silent = silent.filter { $0.value > cluster.clock.now }
             let others = await cluster.nodes().filter { !$0.isSelf && silent[$0.id] == nil }
             let shares = await cluster.everywhere(others, here: {}, there: { try await $0.deliver(message) })
             for share in shares {
-                if case .failure? = share.result { silent[share.node.id] = .now + Self.silence }
+                if case .failure? = share.result { silent[share.node.id] = cluster.clock.now + Self.silence }
             }
         }
     }

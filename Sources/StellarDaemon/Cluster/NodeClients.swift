@@ -3,6 +3,7 @@ import StellarAPI
 import StellarCore
 import StellarRPC
 import StellarState
+import StellarSystem
 
 /// Connections to the APIs of other nodes: the first call opens one, later calls share it, and it is closed after some time
 /// without a call.
@@ -34,6 +35,7 @@ actor NodeClients {
     private let isRevoked: TLSEngine.Revocation?
     /// Made for the first connection.
     private var tlsSource: TLSContextSource?
+    private let clock: HostClock
     private let logger: Logger
 
     /// - Parameter tls: how to connect to other nodes; nil is plaintext. The name of the node is added to its URI.
@@ -41,8 +43,10 @@ actor NodeClients {
         tls: RPCTLSConfiguration.Client?,
         isRemoved: @escaping @Sendable (String) -> Bool,
         isRevoked: TLSEngine.Revocation? = nil,
+        clock: HostClock = .system,
         logger: Logger
     ) {
+        self.clock = clock
         self.isRevoked = isRevoked
         self.isRemoved = isRemoved
         self.tls = tls
@@ -75,9 +79,9 @@ actor NodeClients {
                     configuration: configuration(for: node),
                     logger: logger
                 ),
-                lastUse: .now
+                lastUse: clock.now
             )
-        entries[place] = Entry(client: entry.client, lastUse: .now)
+        entries[place] = Entry(client: entry.client, lastUse: clock.now)
         if janitor == nil { janitor = Task { [weak self] in await self?.tidy() } }
         return StellarClient(entry.client, options: RPCCallOptions(timeout: limit))
     }
@@ -98,8 +102,8 @@ actor NodeClients {
     /// A node did not respond in time: the connection may be to a host that no longer runs, so the next call opens another.
     func drop(_ node: NodeView) {
         let place = Place(address: node.address, node: node.id)
-        silences = silences.filter { .now - $0.value < Self.silenceMemory }
-        silences[place] = .now
+        silences = silences.filter { clock.now - $0.value < Self.silenceMemory }
+        silences[place] = clock.now
         drop(place)
     }
 
@@ -108,7 +112,7 @@ actor NodeClients {
 
     /// Whether the node did not respond a moment ago.
     func wasSilent(_ node: NodeView) -> Bool {
-        silences[Place(address: node.address, node: node.id)].map { .now - $0 < Self.silenceMemory } ?? false
+        silences[Place(address: node.address, node: node.id)].map { clock.now - $0 < Self.silenceMemory } ?? false
     }
 
     private func drop(_ place: Place) {
@@ -125,8 +129,8 @@ actor NodeClients {
 
     private func tidy() async {
         while !entries.isEmpty {
-            guard (try? await Task.sleep(for: Self.idleLimit)) != nil else { return }
-            let now = ContinuousClock.now
+            guard (try? await clock.sleep(for: Self.idleLimit)) != nil else { return }
+            let now = clock.now
             for (place, entry) in entries where now - entry.lastUse >= Self.idleLimit { drop(place) }
         }
         janitor = nil

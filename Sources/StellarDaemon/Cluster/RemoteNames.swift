@@ -28,7 +28,7 @@ struct RemoteNames: Sendable {
     /// Receives the subnets of all nodes whose machines do not respond.
     var setUnreachable: @Sendable ([IPv4Subnet]) async -> Void
     /// Tries to connect to `host:port`.
-    var probe: @Sendable (String) async -> HostPresence = HostPresence.probe
+    var probe: @Sendable (String) async -> HostPresence
 
     func run(clock: HostClock, logger: Logger) async {
         let news = store.changes(in: Tables.replicas)

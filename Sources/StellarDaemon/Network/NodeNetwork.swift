@@ -89,7 +89,7 @@ actor NodeNetwork {
         host: any SubnetPort,
         addresses: IPAllocator,
         files: HostFiles,
-        now: @escaping @Sendable () -> Duration = NodeNetwork.sinceStart(),
+        now: @escaping @Sendable () -> Duration,
         clock: HostClock = .system,
         logger: Logger
     ) {
@@ -101,9 +101,9 @@ actor NodeNetwork {
         claims = SubnetClaims(node: settings.node, network: settings.network, now: now())
     }
 
-    static func sinceStart() -> @Sendable () -> Duration {
-        let start = ContinuousClock.now
-        return { ContinuousClock.now - start }
+    static func sinceStart(on clock: HostClock) -> @Sendable () -> Duration {
+        let start = clock.now
+        return { clock.now - start }
     }
 
     /// Sets what moves the containers to another subnet. Call it once, before ``load()``.

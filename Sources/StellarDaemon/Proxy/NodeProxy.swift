@@ -30,6 +30,8 @@ actor NodeProxy {
 
     /// How often the proxy's processes are checked.
     static let period = Duration.seconds(2)
+    /// How often to check whether Caddy is installed while no app uses the proxy.
+    private static let unusedPeriod = Duration.seconds(30)
     /// How long to wait before loading a rejected configuration again.
     private static let refusalPause = Duration.seconds(30)
 
@@ -40,6 +42,7 @@ actor NodeProxy {
     private let certificates: SharedCertificates
     private let clock: HostClock
     private let logger: Logger
+    private let supervisor: Controller
 
     private(set) var routes = ProxyRoutes([])
     /// The app versions that ``routes`` was built from; nil while the routes or their files are out of date.
@@ -78,6 +81,12 @@ actor NodeProxy {
         (self.settings, self.parts, self.cache) = (settings, parts, cache)
         (self.directory, self.certificates, self.logger) = (directory, certificates, logger)
         self.clock = clock
+        supervisor = Controller(
+            failure: "cannot check the proxy",
+            interval: Self.unusedPeriod,
+            clock: clock,
+            logger: logger
+        )
         files = ProxyFiles(parts: parts)
         log = CaddyLog(directory: parts.logDirectory)
     }
@@ -137,20 +146,21 @@ actor NodeProxy {
     }
 
     private func supervise() async {
-        let controller = Controller(
-            failure: "cannot check the proxy",
-            interval: Self.period,
-            clock: clock,
-            logger: logger
-        )
-        await controller.run {
+        await supervisor.run {
             await update()
             await shareCertificates()
             await endSilent()
             await keepRunning()
             await orderCertificates()
             await passOnErrors()
+            await scheduleCheck()
         }
+    }
+
+    /// Checks the proxy again within ``period`` if any app uses it.
+    private func scheduleCheck() {
+        guard !routes.routes.isEmpty || cache.current.apps.values.contains(where: \.app.hasHost) else { return }
+        supervisor.wake(after: Self.period)
     }
 
     private func followCertificates() async {
@@ -174,6 +184,7 @@ actor NodeProxy {
 
     /// Applies a change of apps or replicas.
     private func follow() async {
+        scheduleCheck()
         if await !updates.withUncancelledLock(0, { self.writeReplicas() }) { await update() }
     }
 
@@ -409,12 +420,12 @@ actor NodeProxy {
             fail(exitReason)
         }
         if case .running = status, parts.running(.names) != nil {
-            backoff.running(now: .now)
+            backoff.running(now: clock.now)
             // Caddy answers 503 without a nameserver, and its previous configuration may use the previous one's port.
             if let former = parts.running(.formerNames), (try? hasConfiguration()) == true { former.signal(SIGTERM) }
             return
         }
-        guard backoff.allowsStart(now: .now) else { return }
+        guard backoff.allowsStart(now: clock.now) else { return }
         do {
             try await start()
         } catch {
@@ -438,11 +449,11 @@ actor NodeProxy {
             await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
             // A file that the settings refer to may have changed since they were last validated.
             await checkAgain()
-            if parts.running(.names) == nil { try await parts.startNames() }
+            if parts.running(.names) == nil { try await parts.startNames(clock: clock) }
             try parts.startCaddy(caddy, configuration: configuration(version: caddy.version, ports: parts.ports()))
         } else {
             await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
-            if parts.running(.names) == nil { try await parts.startNames() }
+            if parts.running(.names) == nil { try await parts.startNames(clock: clock) }
         }
         let end = clock.now + Self.processLimit
         while let process = parts.running(.caddy) {
@@ -473,7 +484,7 @@ actor NodeProxy {
         guard status != .running(pid: caddy.pid) else { return }
         let isCurrent = (try? hasConfiguration()) ?? false
         status = .running(pid: caddy.pid)
-        backoff.running(now: .now)
+        backoff.running(now: clock.now)
         // If its routes are unknown, their files stay until it has loaded ours.
         loaded = isCurrent ? checked.apps : .init()
         refused = nil
@@ -502,7 +513,7 @@ actor NodeProxy {
         }
         status = .failed(reason)
         loaded = nil
-        backoff.failed(reason, now: .now)
+        backoff.failed(reason, now: clock.now)
     }
 
     // MARK: Caddy's configuration
@@ -536,7 +547,7 @@ actor NodeProxy {
     private func loadIfNew(always: Bool = false) async {
         await turn.withUncancelledLock(0) {
             let wanted = self.checked.apps
-            if !always, let refused = self.refused, refused.apps == wanted, refused.next > .now { return }
+            if !always, let refused = self.refused, refused.apps == wanted, refused.next > clock.now { return }
             // Caddy may have rejected something other than the apps' settings, such as new ports.
             let isBehind = self.refused != nil && (try? self.hasConfiguration()) != true
             guard always || isBehind || self.loaded != wanted else {
@@ -550,7 +561,7 @@ actor NodeProxy {
                 if self.refused?.reason != reason {
                     self.logger.error("the proxy keeps its previous configuration", metadata: ["reason": "\(reason)"])
                 }
-                self.refused = (wanted, reason, .now + Self.refusalPause)
+                self.refused = (wanted, reason, clock.now + Self.refusalPause)
                 // The next pass finds out whether an app is at fault, and leaves it out.
                 self.checked.invalidate()
             }

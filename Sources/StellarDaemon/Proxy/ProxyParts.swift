@@ -76,18 +76,18 @@ struct ProxyParts: Sendable {
     /// Starts the nameserver, and waits until it has its port, has ended, or is late.
     ///
     /// - Throws: `DetachedProcess.Failure`, ``DiskError``.
-    func startNames() async throws {
+    func startNames(clock: HostClock) async throws {
         try start(.names, program: ownProgram, try namesArguments())
-        let end = ContinuousClock.now + Self.namesLimit
+        let end = clock.now + Self.namesLimit
         while !output(of: .names).contains(ProxyNamesProcess.ready.utf8), running(.names) != nil,
-            ContinuousClock.now < end
+            clock.now < end
         {
-            try await Task.sleep(for: Self.namesInterval)
+            try await clock.sleep(for: Self.namesInterval)
         }
         // Some versions do not share their port.
         guard running(.names) == nil, let former = running(.formerNames) else { return }
         former.signal(SIGTERM)
-        while former.isRunning, ContinuousClock.now < end { try await Task.sleep(for: Self.namesInterval) }
+        while former.isRunning, clock.now < end { try await clock.sleep(for: Self.namesInterval) }
         try start(.names, program: ownProgram, try namesArguments())
     }
 

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarNet
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 /// Takes a replica out of the names, proxies and published ports of all nodes, before it stops.
@@ -45,7 +46,7 @@ struct ReplicaDrain: Sendable {
         }
         // Where the whole service ends, the next request fails anyway.
         if targets.isEmpty, cache.current.apps[id.app]?.nodes(of: id.service).isEmpty == false {
-            try? await Task.sleep(for: min(Self.nameGrace, replica.drainTimeout))
+            try? await cluster.clock.sleep(for: min(Self.nameGrace, replica.drainTimeout))
         }
     }
 
@@ -63,7 +64,7 @@ struct ReplicaDrain: Sendable {
         guard let id = ContainerID(request.slot) else { return }
         let requested = request.hasTimeoutMilliseconds ? Duration.milliseconds(request.timeoutMilliseconds) : nil
         let timeout = min(requested ?? Service.defaultDrainTimeout, Service.maximumDrainTimeout)
-        directory.setEnding(id, on: request.node, pid: request.pid, after: timeout)
+        directory.setEnding(id, on: request.node, pid: request.pid, after: timeout, now: cluster.clock.now)
         await ports.update()
         await proxy.drained(Set(request.addresses.compactMap { ProxyTarget($0) }), within: timeout)
     }

@@ -1,3 +1,4 @@
+import StellarSystem
 import Synchronization
 
 /// Says when the output of a command that has ended is complete, though a process in its background keeps the pipes open.
@@ -20,11 +21,11 @@ final class OutputWatch: Sendable {
     }
 
     /// Returns when all that was printed before this call is sent.
-    func waitForRest() async throws {
+    func waitForRest(clock: HostClock) async throws {
         let end = state.withLock { $0.bytes } + Self.maximumBytes
         var waited = Duration.zero
         while waited < Self.limit, state.withLock({ $0.bytes < end }) {
-            try await Task.sleep(for: Self.period)
+            try await clock.sleep(for: Self.period)
             if state.withLock({ $0.sending == 0 }) { waited += Self.period }
         }
     }

@@ -3,6 +3,7 @@ import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
@@ -22,19 +23,24 @@ final class RemoteLog: LogSource {
 
     private let node: String
     private let responses: RPCResponses<ReplicaLogsResponse>
+    private let clock: HostClock
     private let state = Mutex(State())
 
-    init(node: String, responses: RPCResponses<ReplicaLogsResponse>) { (self.node, self.responses) = (node, responses) }
+    init(node: String, responses: RPCResponses<ReplicaLogsResponse>, clock: HostClock) {
+        self.node = node
+        self.responses = responses
+        self.clock = clock
+    }
 
     /// Why something of it is missing, in words.
     var failure: String? { state.withLock { $0.problem } }
 
     /// Returns when a response does not come in time, or when cancelled.
     func hold() async {
-        while (try? await Task.sleep(for: .milliseconds(50))) != nil {
+        while (try? await clock.sleep(for: .milliseconds(50))) != nil {
             let isLate = state.withLock { state in
                 let limit = state.hasResponded ? Self.limit : Self.firstLimit
-                guard let waiting = state.waiting, ContinuousClock.now - waiting > limit else { return false }
+                guard let waiting = state.waiting, clock.now - waiting > limit else { return false }
                 state.problem = "\(node) does not respond"
                 return true
             }
@@ -43,12 +49,12 @@ final class RemoteLog: LogSource {
     }
 
     func next() async throws -> [ReplicaLogRecord] {
-        state.withLock { $0.waiting = .now }
+        state.withLock { $0.waiting = clock.now }
         defer { state.withLock { $0.waiting = nil } }
         do {
             var iterator = responses.makeAsyncIterator()
             while let response = try await iterator.next(), !response.live {
-                state.withLock { ($0.hasResponded, $0.waiting) = (true, .now) }
+                state.withLock { ($0.hasResponded, $0.waiting) = (true, clock.now) }
                 if !response.records.isEmpty { return response.records }
             }
         } catch {

@@ -82,7 +82,7 @@ struct ReplicaCommands: Sendable {
                     case .ended(let number):
                         status = number
                         group.addTask {
-                            try await watch.waitForRest()
+                            try await watch.waitForRest(clock: cluster.clock)
                             return .outputEnded
                         }
                     }

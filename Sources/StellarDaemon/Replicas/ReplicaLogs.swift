@@ -4,6 +4,7 @@ import StellarLogs
 import StellarRPC
 import StellarRPCProtobuf
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
@@ -172,7 +173,7 @@ struct ReplicaLogs: Sendable {
                 request,
                 returning: ReplicaLogsResponse.self
             ) { responses in
-                await body(RemoteLog(node: node.id, responses: responses))
+                await body(RemoteLog(node: node.id, responses: responses, clock: cluster.clock))
             }
         } catch {
             await body(nil)
@@ -205,7 +206,7 @@ struct ReplicaLogs: Sendable {
             }
             var last = WallClock.nanoseconds()
             while request.node.isEmpty {
-                try await Task.sleep(for: Self.searchPeriod)
+                try await cluster.clock.sleep(for: Self.searchPeriod)
                 request.since = Google_Protobuf_Timestamp(
                     seconds: last / 1_000_000_000,
                     nanos: Int32(last % 1_000_000_000)
@@ -235,7 +236,7 @@ struct ReplicaLogs: Sendable {
         _ send: Send
     ) async throws {
         guard request.node.isEmpty || request.node == cluster.own.id else { return }
-        var (logs, span, nextSearch) = (logs, request.span, ContinuousClock.now + Self.searchPeriod)
+        var (logs, span, nextSearch) = (logs, request.span, cluster.clock.now + Self.searchPeriod)
         span.last = nil
         while true {
             // One part of each in turn: none waits for another that prints without end.
@@ -247,12 +248,12 @@ struct ReplicaLogs: Sendable {
                 isQuiet = false
                 try await send(.with { $0.records = records })
             }
-            if content == .output, ContinuousClock.now >= nextSearch {
-                nextSearch = .now + Self.searchPeriod
+            if content == .output, cluster.clock.now >= nextSearch {
+                nextSearch = cluster.clock.now + Self.searchPeriod
                 let known = Set(logs.map(\.id))
                 logs += try self.logs(selections, span).filter { !known.contains($0.id) }
             }
-            if isQuiet { try await Task.sleep(for: Self.period) }
+            if isQuiet { try await cluster.clock.sleep(for: Self.period) }
         }
     }
 }

@@ -177,6 +177,7 @@ extension AccessParts {
                 state: { name in await cluster.gossip.members().first { $0.name == name }?.state },
                 isNear: { NearbyHosts.contain($0, of: AddressDetection.candidates(), excluding: bridge) },
                 events: events,
+                clock: context.clock,
                 logger: context.logger("access")
             ),
             gossipKeys: GossipKeys(

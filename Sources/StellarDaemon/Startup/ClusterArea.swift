@@ -70,7 +70,8 @@ struct ClusterArea: Sendable {
             gossip: gossip,
             keyring: KeyringKeeper(keys.keyring, file: keyringFile, gossip: gossip),
             store: store,
-            clients: try Self.clients(context, store)
+            clients: try Self.clients(context, store),
+            clock: context.clock
         )
     }
 
@@ -103,6 +104,7 @@ struct ClusterArea: Sendable {
             tls: tls,
             isRemoved: records.isRemoved,
             isRevoked: { records.isRevoked($0.keyFingerprint) },
+            clock: context.clock,
             logger: context.logger("rpc")
         )
         context.resources.add { await clients.close() }

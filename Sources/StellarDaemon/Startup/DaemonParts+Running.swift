@@ -24,7 +24,8 @@ extension DaemonParts {
             directory: directory,
             gossip: gossip,
             cache: drain.cache,
-            setUnreachable: { [network] in await network.network.setUnreachable($0) }
+            setUnreachable: { [network] in await network.network.setUnreachable($0) },
+            probe: HostPresence.probe
         )
         let peerWatcher = try cluster.peerWatcher(context, store)
         let trust = StoreTrust(context.configuration, isEncrypted: cluster.keys.keyring != nil)

@@ -27,7 +27,7 @@ struct DaemonParts: Sendable {
         let cluster = try ClusterArea.make(context, disk.store)
         let network = try await NetworkArea.make(context, disk, gossip: cluster.gossip)
         let operations = try cluster.operations(context, disk.store)
-        let cache = LiveAppCache(store: disk.store, logger: context.logger("apps"))
+        let cache = LiveAppCache(store: disk.store, clock: context.clock, logger: context.logger("apps"))
         let drain = ReplicaDrain(
             cluster: operations,
             cache: cache,
@@ -119,6 +119,7 @@ struct DaemonParts: Sendable {
                 store: disk.store,
                 keys: { await cluster.keyring.keys },
                 nodes: { await cluster.gossip.members().filter { $0.isSelf || $0.state == .alive }.map(\.name) },
+                clock: context.clock,
                 logger: context.logger("proxy")
             ),
             clock: context.clock,

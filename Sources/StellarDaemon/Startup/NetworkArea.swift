@@ -39,6 +39,7 @@ struct NetworkArea: Sendable {
             ),
             addresses: disk.addresses,
             files: files,
+            now: NodeNetwork.sinceStart(on: context.clock),
             clock: context.clock,
             logger: context.logger("network")
         )

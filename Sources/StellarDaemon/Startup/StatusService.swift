@@ -21,18 +21,11 @@ struct StatusService: ServiceLifecycle.Service {
     /// stamps of all nodes by a year.
     private static let clockLimit = Duration.seconds(5)
 
-    private func awaitClock() async {
-        let end = clock.now + Self.clockLimit
-        while clock.now < end, !reconciler.store.hasExchanged, await hasPeers() {
-            guard (try? await clock.sleep(for: .milliseconds(100))) != nil else { return }
-        }
-    }
-
     func run() async throws {
         await cancelWhenGracefulShutdown {
             await withDiscardingTaskGroup { group in
                 group.addTask {
-                    await awaitClock()
+                    await reconciler.store.waitForExchange(within: Self.clockLimit, clock: clock, while: hasPeers)
                     async let capacity: Void = reconciler.keepReporting(capacity)
                     await reconciler.reportStatus()
                     await capacity

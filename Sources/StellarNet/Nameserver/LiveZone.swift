@@ -29,7 +29,7 @@ package struct NameserverSources: Sendable {
 
     package init(
         zone: LiveZone,
-        app: @escaping @Sendable (IPv4Address) -> String? = { _ in nil },
+        app: @escaping @Sendable (IPv4Address) -> String?,
         host: @escaping @Sendable () -> HostResolution
     ) {
         (self.zone, self.app, self.host) = (zone, app, host)

@@ -244,7 +244,10 @@ package struct CommandRunner: Sendable {
     ) async throws -> (previous: DesiredApp?, desired: DesiredApp?, records: AppRecords) {
         let name = command.app
         for _ in 0..<AppWriter.maximumAttempts {
-            let placement = await context.scheduler.input(for: name)
+            let placement =
+                if case .delete = command { PlacementInput(nodes: []) } else {
+                    await context.scheduler.input(for: name)
+                }
             try checks.checkAccess(for: command)
             let cache = cache
             let inputs = AppCommand.Inputs(

@@ -142,6 +142,6 @@ struct PendingCommands: Sendable {
     }
 
     private func delete(_ keys: [NestedKey<String>]) async {
-        _ = try? await store.write(keys.map(PendingCommand.table.delete), durability: .lazy) { _ in }
+        _ = try? await store.write(keys.map(PendingCommand.table.delete), durability: .lazy)
     }
 }

@@ -7,6 +7,8 @@ import StellarSystem
 ///
 /// Every node runs one. An app's leader (``AppLeaders``) acts at once, and each later node in the ranking acts only if the work is
 /// still undone some seconds later.
+///
+/// It wakes when a node or an app changes. It sets a timer only while replicas are moving or waiting to move.
 actor Rescheduler {
     private typealias Instant = ContinuousClock.Instant
 
@@ -15,8 +17,8 @@ actor Rescheduler {
         var node: String
     }
 
-    /// How often to check the nodes' liveness, which has no change feed.
-    static let period = Duration.seconds(1)
+    /// How often to check on moves that are in progress or about to start.
+    private static let period = Duration.seconds(1)
     /// The number of replicas that one node moves at a time, so that a failed node with many replicas does not overload the rest.
     private static let maximumMoves = 8
     /// After this many seconds, a replica that has not started no longer counts towards ``maximumMoves``.
@@ -25,63 +27,73 @@ actor Rescheduler {
     private static let takeoverDelay = Duration.seconds(10)
     /// How long to wait before planning again for an app that had nothing to do.
     private static let idleDelay = Duration.seconds(5)
-    /// How long to cache the store's list of nodes, which is expensive to build. Gossip reports new nodes at once.
-    private static let nodeListLifetime = Duration.seconds(15)
 
     private let context: OrchestratorContext
     private let volumeMoves: ActiveApps
+    nonisolated let controller: Controller
     private var absences: NodeAbsences
-    private var storedNodes: (names: [String], until: Instant)?
     /// The process of each moving replica, and when it was first seen.
     private var processes: [Replica: (pid: UInt32, since: Instant)] = [:]
     /// When each replica that is not ready yet reaches its `progress_deadline`.
     private var deadlines: [Replica: Instant] = [:]
     /// Since when each app has needed a change.
     private var due: [String: Instant] = [:]
-    private var nextCheck: [String: Instant] = [:]
+    /// The apps that had nothing to do. They are not planned again before ``idleUntil``.
+    private var idleApps: Set<String> = []
+    private var idleUntil: Instant
 
     init(context: OrchestratorContext, volumeMoves: ActiveApps) {
         self.context = context
         self.volumeMoves = volumeMoves
+        controller = Controller(failure: "cannot move replicas", clock: context.clock, logger: context.logger)
         absences = NodeAbsences(now: context.clock.now)
+        idleUntil = context.clock.now
     }
 
     func run() async {
-        let controller = Controller(
-            failure: "cannot move replicas",
-            interval: Self.period,
-            clock: context.clock,
-            logger: context.logger
-        )
-        await controller.run(waitsFirst: true) { await self.reconcile() }
+        let store = context.store
+        let feeds: [any AsyncSequence & Sendable] = [
+            context.environment.nodeChanges(), context.cache.changes(), store.changes(in: Tables.nodeInfo),
+            store.changes(in: Tables.nodeSchedule), store.changes(in: Tables.nodeTrouble),
+        ]
+        await controller.run(on: feeds) { await self.reconcile() }
     }
 
     private func reconcile() async {
         let nodes = await allNodes()
         let conditions = observe(nodes)
-        let apps = context.cache.current.apps.filter { needsAttention($0.value, conditions) }
+        let apps = context.cache.current.apps.filter { _, desired in
+            isDisrupted(desired, conditions) || desired.app.services.contains(where: \.isGlobal)
+        }
         due = due.filter { apps[$0.key] != nil }
-        nextCheck = nextCheck.filter { apps[$0.key] != nil }
+        idleApps = idleUntil <= context.clock.now ? [] : idleApps.filter { apps[$0] != nil }
         deadlines = deadlines.filter { apps[$0.key.id.app]?.assignment[$0.key.id] == $0.key.node }
         processes = processes.filter { apps[$0.key.id.app] != nil }
-        guard !apps.isEmpty, context.store.hasSynced, await !context.environment.isCutOff() else { return }
+        guard !apps.isEmpty else { return }
+        guard context.store.hasSynced, await !context.environment.isCutOff() else {
+            return controller.wake(after: Self.period)
+        }
+        let skipped = idleApps
         var budget = Self.maximumMoves - startingMoves(of: apps, nodes)
-        for name in apps.keys.sorted() where nextCheck[name].map({ $0 <= context.clock.now }) ?? true {
+        for name in apps.keys.sorted() where !skipped.contains(name) {
             await reconcile(name, nodes, conditions, budget: &budget)
+        }
+        if !due.isEmpty || apps.values.contains(where: { !$0.moves.isEmpty }) { controller.wake(after: Self.period) }
+        // A suspect node gets no replicas, and gossip has no event for its recovery.
+        let isWaiting =
+            apps.values.contains { isDisrupted($0, conditions) } || nodes.contains { $0.status == .suspect }
+        if isWaiting || !skipped.isEmpty {
+            controller.wake(at: idleApps.isEmpty ? context.clock.now + Self.idleDelay : idleUntil)
         }
     }
 
     /// The nodes that gossip, the store or a placement mentions.
     private func allNodes() async -> [NodeView] {
-        let now = context.clock.now
-        if storedNodes.map({ $0.until <= now }) ?? true {
-            storedNodes = (context.store.machines, now + Self.nodeListLifetime)
-        }
         let members = await context.nodes()
         let assigned = context.cache.current.apps.values.flatMap {
             $0.assignment.entries.map(\.node) + $0.moves.values.map(\.from)
         }
-        let others = Set((storedNodes?.names ?? []) + assigned).subtracting(members.map(\.id))
+        let others = Set(context.store.machines + assigned).subtracting(members.map(\.id))
         return members + others.sorted().map(NodeView.unknown)
     }
 
@@ -102,10 +114,9 @@ actor Rescheduler {
         return conditions
     }
 
-    /// A cheap filter that rules out most apps.
-    private func needsAttention(_ desired: DesiredApp, _ conditions: [String: ReschedulePlanner.NodeCondition]) -> Bool
-    {
-        !desired.moves.isEmpty || desired.app.services.contains(where: \.isGlobal)
+    /// Whether any of the app's replicas is moving, or is on a node that is down, forgotten or draining.
+    private func isDisrupted(_ desired: DesiredApp, _ conditions: [String: ReschedulePlanner.NodeCondition]) -> Bool {
+        !desired.moves.isEmpty
             || desired.assignment.entries.contains { _, node in
                 conditions[node].map { $0.absence != nil || $0.isForgotten || $0.schedule == .draining } ?? false
             }
@@ -137,7 +148,7 @@ actor Rescheduler {
         _ conditions: [String: ReschedulePlanner.NodeCondition],
         budget: inout Int
     ) async {
-        let input = await context.scheduler.input(for: name)
+        let input = context.scheduler.input(for: name, nodes: nodes)
         guard case (let desired?, let version?)? = try? context.cache.current.basis(name) else { return }
         let now = context.clock.now
         let replicas = observeMovingReplicas(of: desired, now: now)
@@ -155,7 +166,9 @@ actor Rescheduler {
         let next = planner.plan(desired)
         guard next != desired else {
             due[name] = nil
-            if desired.moves.isEmpty { nextCheck[name] = now + Self.idleDelay }
+            guard desired.moves.isEmpty else { return }
+            if idleApps.isEmpty { idleUntil = now + Self.idleDelay }
+            idleApps.insert(name)
             return
         }
         let since = due[name] ?? now

@@ -1,5 +1,6 @@
 package import StellarStorage
 package import StellarStore
+package import StellarSystem
 
 /// The replicated key-value store, implemented by ``ReplicatedStore``. Most code should use it through ``Tables``.
 ///
@@ -28,7 +29,7 @@ package protocol StorePort: Sendable {
     func write(
         _ changes: [StoreChange],
         durability: Database.Durability,
-        alongside: @escaping @Sendable (Connection) throws -> Void
+        alongside: (@Sendable (Connection) throws -> Void)?
     ) async throws -> [StoreEntry]
 
     /// Durably merges entries received from another node. Entries older than the local ones are ignored.
@@ -69,8 +70,17 @@ extension StorePort {
     @discardableResult
     package func write(
         _ changes: [StoreChange],
-        alongside: @escaping @Sendable (Connection) throws -> Void = { _ in }
+        durability: Database.Durability = .durable
     ) async throws -> [StoreEntry] {
-        try await write(changes, durability: .durable, alongside: alongside)
+        try await write(changes, durability: durability, alongside: nil)
+    }
+
+    /// Waits until ``hasExchanged`` is true, the timeout expires, or `expectsPeers` returns false.
+    package func waitForExchange(within timeout: Duration, clock: HostClock, while expectsPeers: () async -> Bool) async
+    {
+        let end = clock.now + timeout
+        while !hasExchanged, clock.now < end, await expectsPeers() {
+            guard (try? await clock.sleep(for: .milliseconds(100))) != nil else { return }
+        }
     }
 }

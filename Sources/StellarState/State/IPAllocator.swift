@@ -104,7 +104,7 @@ package actor IPAllocator {
         alongside: (@Sendable (Connection) throws -> Void)?
     ) async throws -> [String: IPv4Address] {
         let (after, addresses, rows) = try plan(ids)
-        try await store.write([]) { connection in
+        try await store.write([], durability: .durable) { connection in
             for row in rows { try Buckets(connection).set(row.key, in: StoreBucket.network, to: row.value) }
             try alongside?(connection)
         }

@@ -92,20 +92,19 @@ package struct NodeView: Sendable, Hashable {
         }
     }
 
-    private init(_ id: String, address: String = "", _ status: Status, isSelf: Bool) {
-        (self.id, self.address, self.status, self.isSelf) = (id, address, status, isSelf)
-        (labels, lastSeen, gossipAddress) = (Labels(), .zero, "")
-    }
-
-    package static func own(_ node: Node) -> NodeView {
-        var view = NodeView(node.id, address: node.address, .alive, isSelf: true)
-        view.labels = node.labels
-        return view
+    private init(unknown id: String) {
+        self.id = id
+        address = ""
+        labels = Labels()
+        status = .unknown
+        lastSeen = .zero
+        gossipAddress = ""
+        isSelf = false
     }
 
     /// A node that is named in a record or command but is not in the gossip member list.
     package static func unknown(_ id: String) -> NodeView {
-        NodeView(id, .unknown, isSelf: false)
+        NodeView(unknown: id)
     }
 
     /// Describes the node's state to the user, such as `ctr-02 is dead (it does not respond to pings), last seen 3

@@ -137,7 +137,7 @@ package final class ServiceDirectory: Sendable {
         on node: String,
         pid: UInt32,
         after drain: Duration = .zero,
-        now: ContinuousClock.Instant = .now
+        now: ContinuousClock.Instant
     ) {
         state.withLock { state in
             state.ending[node, default: [:]][id] = Ending(pid: pid, reportLimit: now + drain + Self.reportLimit)

@@ -42,7 +42,7 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
 
     // MARK: Writing
 
-    /// A change for ``StorePort/write(_:alongside:)``, which writes to any number of tables in one transaction.
+    /// A change for ``StorePort/write(_:durability:)``, which writes to any number of tables in one transaction.
     ///
     /// - Parameter value: nil deletes the record.
     package func put(_ value: Value?, at key: Key) -> StoreChange {

@@ -204,7 +204,7 @@ package final class ReplicatedStore: Sendable {
     package func write(
         _ changes: [StoreChange],
         durability: Database.Durability = .durable,
-        alongside: @escaping @Sendable (Connection) throws -> Void = { _ in }
+        alongside: (@Sendable (Connection) throws -> Void)? = nil
     ) async throws -> [StoreEntry] {
         try await submit(.write(changes), durability: durability, alongside: alongside)
     }

@@ -2,11 +2,27 @@ import StellarCore
 import Testing
 
 @testable import StellarDaemon
+@testable import StellarOrchestrator
 @testable import StellarSimulator
 @testable import StellarState
 
 /// Healing on whole daemons, with one fault each.
 struct HealingFaultTests {
+    @Test(arguments: [false, true]) func theReschedulerSleepsUntilANodeChanges(isGlobal: Bool) async throws {
+        let found = try await ClusterSimulation.with(1) { cluster in
+            try cluster.deploy("1", isGlobal ? #""mode": "global""# : "", replicas: isGlobal ? nil : 3)
+            func runs() -> Int? { cluster.lives[0]?.daemon?.apps.rescheduler.controller.runs }
+            let before = runs()
+            cluster.run(for: .seconds(300))
+            let after = runs()
+            if isGlobal { cluster.add() } else { cluster.powerOff(2) }
+            cluster.run(for: .seconds(120))
+            return (before: before, after: after, replicas: cluster.versions.count)
+        }
+        #expect(found.before != nil && found.after == found.before)
+        #expect(found.replicas == (isGlobal ? 4 : 3))
+    }
+
     @Test(arguments: ClusterSimulation.seeds, 0..<3) func replicasReturnAfterASplitOfAnOldCluster(
         seed: UInt64,
         side: Int

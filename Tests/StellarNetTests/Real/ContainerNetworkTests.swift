@@ -122,7 +122,7 @@ struct ContainerNetworkTests {
             zone.change { _ = $0.set([Record(type: .a, name: "demo.web.stellar", value: "10.213.0.9")], of: .name("")) }
             let nameserver = Nameserver(
                 NameserverConfiguration(address: gateway),
-                NameserverSources(zone: zone) { HostResolution(servers: []) },
+                NameserverSources(zone: zone, app: { _ in nil }) { HostResolution(servers: []) },
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             )
             #expect(try await nameserver.start() == 53)

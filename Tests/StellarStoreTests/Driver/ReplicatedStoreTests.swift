@@ -158,7 +158,7 @@ struct ReplicatedStoreTests {
             let second = try await store.write([StoreChange("b", "k", nil)])
             #expect(await news.next() == .entries(second))
             for number in 0...StoreFeed.limit {
-                try await store.write([StoreChange("b", "\(number)", [1])], durability: .lazy) { _ in }
+                try await store.write([StoreChange("b", "\(number)", [1])], durability: .lazy)
             }
             #expect(await news.next() == .everything)
             let last = try await store.write([StoreChange("b", "k", [2])])

@@ -34,8 +34,8 @@ struct StoreExchangeDriverTests {
             let (first, second) = (try #require(stores["a"]), try #require(stores["b"]))
             // More than one message, and values that are too large for a datagram.
             for number in 0..<40 {
-                try await first.write([StoreChange("x", "a\(number)", value(20_000, 1))], durability: .lazy) { _ in }
-                try await second.write([StoreChange("x", "b\(number)", value(20_000, 2))], durability: .lazy) { _ in }
+                try await first.write([StoreChange("x", "a\(number)", value(20_000, 1))], durability: .lazy)
+                try await second.write([StoreChange("x", "b\(number)", value(20_000, 2))], durability: .lazy)
             }
             try await second.write([StoreChange("x", "large", value(StoreLimits.value, 3))])
             network.isGossipLost = false

@@ -19,6 +19,7 @@ actor SharedCertificates {
     private let keys: @Sendable () async -> [GossipKey]
     /// The names of the live nodes.
     private let nodes: @Sendable () async -> [String]
+    private let clock: HostClock
     private let logger: Logger
     /// Held while storage and store are compared.
     private let turn = KeyedLock<Int>()
@@ -45,8 +46,10 @@ actor SharedCertificates {
         store: any StorePort,
         keys: @escaping @Sendable () async -> [GossipKey],
         nodes: @escaping @Sendable () async -> [String],
+        clock: HostClock = .system,
         logger: Logger
     ) {
+        self.clock = clock
         (self.storage, self.store, self.keys) = (storage, store, keys)
         (self.nodes, self.logger) = (nodes, logger)
     }
@@ -200,11 +203,11 @@ actor SharedCertificates {
         retry()
         _ = await synchronize()
         guard !(await keys().isEmpty) else { return }
-        let end = ContinuousClock.now + Self.authorityLimit
-        while !storage.hasAuthority, ContinuousClock.now < end {
+        let end = clock.now + Self.authorityLimit
+        while !storage.hasAuthority, clock.now < end {
             let node = CertificateOrders.node(for: "", among: await ableNodes(), turn: 0)
             guard let node, node != store.node else { return }
-            try? await Task.sleep(for: .milliseconds(100))
+            try? await clock.sleep(for: .milliseconds(100))
             _ = await synchronize()
         }
     }
@@ -233,9 +236,9 @@ actor SharedCertificates {
             waitingSince = nil
             return true
         }
-        let since = waitingSince ?? .now
+        let since = waitingSince ?? clock.now
         waitingSince = since
-        return since.duration(to: .now) >= Self.othersLimit
+        return since.duration(to: clock.now) >= Self.othersLimit
     }
 
     /// The time between two orders. Caddy refuses a client that comes in the same moment as the one before: "on-demand rate limit
@@ -252,7 +255,7 @@ actor SharedCertificates {
                 guard LoopbackSocket.send(hello, toPort: port) else { continue }
             }
             due.remove(host)
-            try? await Task.sleep(for: Self.orderInterval)
+            try? await clock.sleep(for: Self.orderInterval)
         }
     }
 
