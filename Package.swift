@@ -238,7 +238,7 @@ let package = Package(
             [
                 "StellarDaemon", "StellarTestKit", "StellarStorage", "StellarStore", "StellarAPI", "StellarCore",
                 "StellarGossip", "StellarLogs", "StellarNet", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime",
-                "StellarAgent", "StellarOrchestrator", "StellarState", "StellarSystem",
+                "StellarAgent", "StellarOrchestrator", "StellarSimulator", "StellarState", "StellarSystem",
                 logging,
                 protobuf,
             ]

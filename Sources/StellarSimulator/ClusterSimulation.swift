@@ -144,26 +144,16 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
         let life = SimulatedLife(index, executor, disk)
         lives[index] = life
         outages[index] = time
-        hosts[index].runsOnce = { [unowned self] id in runsOnce(id, as: index) }
-        hosts[index].startedOnce = { [unowned self] id in startedOnce(id, on: index) }
+        hosts[index].simulation = (self, life)
         let metadata =
             (try? NodeAnnouncement(address: node(index).address, labels: node(index).labels).metadata().bytes) ?? []
         gossip.update(index, metadata: metadata)
-        let clock = clock(of: life)
-        hosts[index].clock = { try await clock.sleep(for: $0) }
-        hosts[index].allocate = { [unowned life, name = node(index).id] id in
-            guard let daemon = life.daemon else { throw HostFault(description: "the daemon does not answer") }
-            guard let address = try await daemon.addresses.allocate([id], node: name)[id] else {
-                throw HostFault(description: "no address")
-            }
-            return address
-        }
         Task(executorPreference: executor) {
             do {
                 let daemon = try await SimulatedDaemon(life, in: self)
                 life.daemon = daemon
                 self.lastDaemons[index] = daemon
-                await daemon.run()
+                await daemon.run(as: life, in: self)
             } catch {
                 self.ledger.add(.start, at: self.time, "node \(index): \(error)")
             }

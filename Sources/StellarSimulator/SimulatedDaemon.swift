@@ -8,8 +8,10 @@ import StellarStorage
 import StellarStore
 import StellarSystem
 
-/// One run of a daemon: the real store and control plane, on a simulated host, disk and clock.
-final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a simulation
+/// One run of a daemon: the real control plane and store on a ``SimulatedHost``, without the API.
+///
+/// The simulator connects it to simulated peers and clocks. Unit tests connect it to their own.
+struct SimulatedDaemon: Sendable {
     let database: Database
     let store: ReplicatedStore
     let addresses: IPAllocator
@@ -22,17 +24,66 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
     /// Injects containerd events into the agent.
     let signals: AsyncStream<RuntimeSignal>.Continuation
     private let events: AsyncStream<RuntimeSignal>
-    private let gossip: SimulatedStoreGossip
-    private let peers: SimulatedStoreTransport
 
     static let largeMachine = NodeCapacity(platform: "linux/amd64", cpuMillis: 64_000, memory: 256 << 30)
     static let silent = Logger(label: "simulation", factory: { _ in SwiftLogNoOpLogHandler() })
 
+    /// Creates a daemon and loads its state. It does nothing by itself until it runs.
+    init(
+        node: Node,
+        host: SimulatedHost,
+        database: Database,
+        store: ReplicatedStore,
+        subnet: IPv4Subnet,
+        leases: Leases,
+        cluster: any ClusterPort,
+        environment: any OrchestratorEnvironment,
+        eventLog: EventLog,
+        recordsWait: Duration = Reconciler.recordsLimit,
+        clock: HostClock
+    ) async throws {
+        self.database = database
+        self.store = store
+        addresses = IPAllocator(store: store, database: database)
+        try await addresses.load()
+        try await addresses.use(subnet)
+        directory = ServiceDirectory(store: store)
+        directory.load()
+        controlPlane = ControlPlane(
+            node: node,
+            database: database,
+            cache: LiveAppCache(store: store, clock: clock, logger: Self.silent),
+            addresses: addresses,
+            directory: directory,
+            runner: host.runner(clock: clock),
+            leases: leases,
+            cluster: cluster,
+            environment: environment,
+            events: eventLog,
+            recordsWait: recordsWait,
+            clock: clock,
+            logger: { _ in Self.silent }
+        )
+        try await controlPlane.agent.load()
+        (events, signals) = AsyncStream.makeStream(of: RuntimeSignal.self)
+    }
+
+    /// Runs the agent and the orchestrator until cancelled.
+    func runControlPlane() async {
+        async let reported: Void = reconciler.reportStatus()
+        await controlPlane.run(events: events)
+        await reported
+    }
+}
+
+extension SimulatedDaemon {
+    /// Creates the daemon of a node in a simulation, from that node's disk.
     init(_ life: SimulatedLife, in cluster: ClusterSimulation) async throws {
-        let (own, host, clock) = (cluster.node(life.index), cluster.hosts[life.index], cluster.clock(of: life))
-        database = try await Database.open(path: cluster.diskPath(life.index), executor: life.disk)
+        let own = cluster.node(life.index)
+        let clock = cluster.clock(of: life)
+        let database = try await Database.open(path: cluster.diskPath(life.index), executor: life.disk)
         life.database = database
-        store = try await ReplicatedStore.open(
+        let store = try await ReplicatedStore.open(
             database,
             node: own.id,
             configuration: ClusterSimulation.storeConfiguration,
@@ -40,36 +91,16 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             random: RandomSource { cluster.draw() },
             logger: Self.silent
         )
-        addresses = IPAllocator(store: store, database: database)
-        try await addresses.load()
-        try await addresses.use(cluster.subnet(life.index))
-        directory = ServiceDirectory(store: store)
-        directory.load()
-        (gossip, peers) = (
-            SimulatedStoreGossip(life: life, cluster: cluster), SimulatedStoreTransport(life: life, cluster: cluster)
-        )
-        store.connect(peers)
-        let leases = cluster.leaseTable(life.index, clock)
-        let store = store
-        controlPlane = ControlPlane(
+        store.connect(SimulatedStoreTransport(life: life, cluster: cluster))
+        try await self.init(
             node: own,
+            host: cluster.hosts[life.index],
             database: database,
-            cache: LiveAppCache(store: store, clock: clock, logger: Self.silent),
-            addresses: addresses,
-            directory: directory,
-            runner: SlotRunner(
-                runtime: host,
-                network: host,
-                files: host,
-                processes: host,
-                probes: host,
-                puller: ImagePuller(runtime: host),
-                sandbox: host,
-                clock: clock
-            ),
+            store: store,
+            subnet: cluster.subnet(life.index),
             leases: Leases(
                 own: own.id,
-                table: leases,
+                book: cluster.leaseTable(life.index, clock),
                 others: SimulatedLeases(life: life, cluster: cluster),
                 nodes: { Set(store.machines) },
                 clock: clock,
@@ -77,24 +108,23 @@ final class SimulatedDaemon: @unchecked Sendable {  // why: one thread runs a si
             ),
             cluster: SimulatedClusterPort(life: life, cluster: cluster, store: store),
             environment: SimulatedEnvironment(life: life, cluster: cluster),
-            events: EventLog { cluster.onEvent(life.index, $0) },
-            clock: clock,
-            logger: { _ in Self.silent }
+            eventLog: EventLog { cluster.onEvent(life.index, $0) },
+            clock: clock
         )
-        try await controlPlane.agent.load()
-        (events, signals) = AsyncStream.makeStream(of: RuntimeSignal.self)
         signals.yield(.resynchronize)
     }
 
-    func run() async {
+    /// Runs the control plane, and replicates the store over the simulated network.
+    func run(as life: SimulatedLife, in cluster: ClusterSimulation) async {
         let capacity = reconciler.node.capacity ?? Self.largeMachine
+        let gossip = SimulatedStoreGossip(life: life, cluster: cluster)
+        let peers = SimulatedStoreTransport(life: life, cluster: cluster)
         await withDiscardingTaskGroup { group in
-            group.addTask { await self.store.run() }
-            group.addTask { await self.store.synchronize(gossip: self.gossip, peers: self.peers) }
-            group.addTask { await self.directory.run() }
-            group.addTask { await self.controlPlane.run(events: self.events) }
-            group.addTask { await self.reconciler.reportStatus() }
-            group.addTask { await self.reconciler.keepReporting(capacity) }
+            group.addTask { await store.run() }
+            group.addTask { await store.synchronize(gossip: gossip, peers: peers) }
+            group.addTask { await directory.run() }
+            group.addTask { await runControlPlane() }
+            group.addTask { await reconciler.keepReporting(capacity) }
         }
     }
 }

@@ -2,39 +2,17 @@ import StellarAgent
 import StellarCore
 import StellarSimulation
 import StellarState
+import StellarSystem
+import Synchronization
 
-/// Fault injection settings for the operations ("steps") of a ``SimulatedHost``.
-struct HostFaults: Sendable {
-    /// The probability that a step fails without taking effect.
-    var failure = 0.0
-    /// The probability that a step takes effect but still reports a failure.
-    var lie = 0.0
-    /// The probability that a step takes up to ``slowest``.
-    var slowness = 0.0
-    var slowest = Duration.seconds(8)
-    /// Extra delays, keyed by step name.
-    var delays: [String: Duration] = [:]
-    /// The names of steps that always fail.
-    var broken: Set<String> = []
-    /// Replicas that have this process argument fail every health check.
-    var sickArgument: String?
-    /// The probability that a process's exit event is dropped.
-    var lostEvents = 0.0
-    /// The probability that a health check fails.
-    var sickness = 0.0
-}
-
-struct HostFault: Error, CustomStringConvertible {
-    var description: String
-}
-
-typealias HostPorts = RuntimePort & NetworkPort & FilesPort & ProcessPort & ProbePort
-
-/// Simulates one host's containerd, network, files and processes. This state survives daemon crashes.
+/// One host's containerd, network, files and processes, in memory. This state survives daemon crashes.
 ///
-/// Each operation waits in simulated time both before and after it takes effect, so a daemon that crashes during an
-/// operation cannot know whether it happened.
-final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread runs a simulation
+/// In a simulation, each step waits in simulated time both before and after it takes effect, so a daemon that crashes
+/// during a step cannot know whether it happened. In unit tests there is no simulation, and steps take no time.
+///
+/// The properties of ``State`` are also available directly on the host. Use `state.withLock` for an atomic change.
+@dynamicMemberLookup
+final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, ProbePort, SandboxPort {
     struct Container {
         var service: Service
         var pid: UInt32?
@@ -44,119 +22,235 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
         var gaveLeaseBack = false
     }
 
-    var containers: [String: Container] = [:]
-    var namespaces: Set<String> = []
-    /// The IP address of each attached namespace, or nil if it has only a loopback interface.
-    var attached: [String: IPv4Address?] = [:]
-    var directories: Set<String> = []
-    var images: Set<String> = []
-    var faults = HostFaults()
-    /// Allocates an IP address by calling the running daemon, as the CNI plugin does.
-    var allocate: @Sendable (String) async throws -> IPv4Address = { _ in throw HostFault(description: "no daemon") }
-    /// Sleeps on the running daemon's clock.
-    var clock: @Sendable (Duration) async throws -> Void = { _ in }
-    /// Returns whether this host's daemon considers a replica run-once, meaning it may run on at most one node.
-    var runsOnce: (String) -> Bool = { _ in false }
-    /// Called when a run-once replica starts on this host.
-    var startedOnce: (String) -> Void = { _ in }
-    /// Describes the last IP address conflict between two namespaces, if there was one.
-    private(set) var doubleAddress: String?
-    private var random: SplitMix64
-    /// The most recently assigned process ID.
-    private(set) var lastPID: UInt32 = 100
+    struct State {
+        var containers: [String: Container] = [:]
+        var namespaces: Set<String> = []
+        /// The IP address of each attached namespace, or nil if it has only a loopback interface.
+        var attached: [String: IPv4Address?] = [:]
+        var directories: Set<String> = []
+        /// The images on this host. A reference without a digest matches every digest.
+        var images: Set<String> = []
+        /// The most recently assigned process ID.
+        var lastPID: UInt32 = 100
+
+        /// Images that this host cannot find in a registry.
+        var missingImages: Set<String> = []
+        /// How often each image was pushed again. Each push changes its digest.
+        var pushes: [String: Int] = [:]
+        /// Services whose processes exit immediately, with their exit status.
+        var exitsAtOnce: [String: UInt32] = [:]
+        /// Processes with one of these environment variables exit immediately.
+        var badVariables: Set<String> = []
+        /// Services whose replicas fail every health check.
+        var unhealthy: Set<String> = []
+        /// The names of other processes that listen on this host, by port.
+        var listeners: [UInt16: String] = [:]
+        /// How long this host's proxy needs to finish its requests to a replica that is draining.
+        var requestDuration = Duration.zero
+        var faults = HostFaults()
+        fileprivate var numberedFault = NumberedFault.none
+
+        /// The steps since the last call to ``SimulatedHost/setFault(_:)``, except for digest lookups.
+        var log: [HostStep] = []
+        /// The containers that were stopped, in order.
+        var stopped: [String] = []
+        /// The grace period of each container's last stop.
+        var graces: [String: Duration] = [:]
+        /// Describes the last IP address conflict between two namespaces, if there was one.
+        var doubleAddress: String?
+
+        /// The simulation and the daemon process that use this host, or nil in a unit test.
+        var simulation: (cluster: ClusterSimulation, life: SimulatedLife)?
+        fileprivate var random: SplitMix64
+
+        fileprivate func hasImage(_ reference: String) -> Bool {
+            images.contains(reference) || images.contains(SimulatedHost.name(of: reference))
+        }
+
+        fileprivate func checkRegistry(has reference: String) throws {
+            let name = SimulatedHost.name(of: reference)
+            guard SimulatedHost.canPull(name), !missingImages.contains(name) else {
+                throw Cause(.notFound, "image \(name) not found")
+            }
+        }
+
+        fileprivate func observed(_ id: String) -> ObservedContainer? {
+            guard let container = containers[id] else { return nil }
+            let status: ObservedTask.Status =
+                container.isRunning ? .running : container.exitStatus == nil ? .created : .stopped
+            return ObservedContainer(
+                id: id,
+                task: container.pid.map {
+                    ObservedTask(pid: $0, status: status, exitStatus: container.exitStatus ?? 0)
+                },
+                specification: SpecificationHash(of: container.service),
+                grace: container.service.stopGracePeriod,
+                labels: container.service.labels
+            )
+        }
+    }
+
+    let state: Mutex<State>
+    /// If set, pulls wait until this stream finishes.
+    private let pullGate: AsyncStream<Void>?
 
     /// Images with this prefix do not exist in any registry.
     static let missingImage = "docker.io/missing"
 
     static func canPull(_ image: String) -> Bool { !image.hasPrefix(missingImage) }
 
-    init(seed: UInt64) {
-        random = SplitMix64(seed: seed)
+    /// The digest of an image after it was pushed again `push` times.
+    static func digest(_ reference: String, push: Int = 0) -> String {
+        "sha256:" + String(repeating: fingerprint(of: "\(reference) \(push)"), count: 4)
     }
 
-    // MARK: Scenario controls
+    private static func name(of reference: String) -> String { String(reference.prefix { $0 != "@" }) }
+
+    init(seed: UInt64 = 0, images: Set<String> = [], pullGate: AsyncStream<Void>? = nil) {
+        state = Mutex(State(images: images, random: SplitMix64(seed: seed)))
+        self.pullGate = pullGate
+    }
+
+    // MARK: Inspection and control
+
+    subscript<Value: Sendable>(dynamicMember path: WritableKeyPath<State, Value>) -> Value {
+        get { state.withLock { $0[keyPath: path] } }
+        set { state.withLock { $0[keyPath: path] = newValue } }
+    }
+
+    /// Declared explicitly, because the method of the same name hides the dynamic member.
+    var containers: [String: Container] {
+        get { self[dynamicMember: \.containers] }
+        set { self[dynamicMember: \.containers] = newValue }
+    }
 
     var running: [String] { containers.filter(\.value.isRunning).keys.sorted() }
 
+    /// Descriptions of all containers, namespaces, addresses and directories.
+    var things: [String] {
+        state.withLock { state in
+            var things = state.containers.keys.map { "container \($0)" }
+            things += state.namespaces.map { "namespace \($0)" }
+            things += state.attached.map { $0.value == nil ? "loopback \($0.key)" : "attached \($0.key)" }
+            things += state.directories.map { "directory \($0)" }
+            return things.sorted()
+        }
+    }
+
+    func pid(_ id: String) -> UInt32? { containers[id]?.pid }
+
+    /// Sets the numbered fault, and starts counting steps from 0 again.
+    func setFault(_ fault: NumberedFault) {
+        state.withLock { state in
+            state.numberedFault = fault
+            state.log = []
+        }
+    }
+
     /// Makes a container's process exit with the given status.
     func end(_ id: String, _ status: UInt32) {
-        containers[id]?.isRunning = false
-        containers[id]?.exitStatus = status
+        state.withLock { state in
+            state.containers[id]?.isRunning = false
+            state.containers[id]?.exitStatus = status
+        }
     }
 
     /// Clears all processes, tasks and network namespaces. Containers, images and files survive.
     func reboot() {
-        for id in containers.keys {
-            containers[id]?.pid = nil
-            containers[id]?.isRunning = false
-            containers[id]?.exitStatus = nil
+        state.withLock { state in
+            state.containers = state.containers.mapValues {
+                Container(service: $0.service, gaveLeaseBack: $0.gaveLeaseBack)
+            }
+            state.namespaces = []
+            state.attached = [:]
         }
-        namespaces = []
-        attached = [:]
+    }
+
+    /// Returns a runner that performs all of its steps on this host.
+    func runner(clock: HostClock) -> SlotRunner {
+        SlotRunner(
+            runtime: self,
+            network: self,
+            files: self,
+            processes: self,
+            probes: self,
+            puller: ImagePuller(runtime: self),
+            sandbox: self,
+            clock: clock
+        )
     }
 
     // MARK: Steps
 
-    private func step<R>(_ name: String, _ body: () throws -> R) async throws -> R {
-        if let delay = faults.delays[name] { try await clock(delay) }
+    /// Runs `body` with the delays and faults that are set for the step.
+    private func step<R: Sendable>(_ step: HostStep, _ body: (inout State) throws -> R) async throws -> R {
+        if let delay = self.faults.delays[step] { try await sleep(for: delay) }
         try await wait()
-        if chance(faults.failure) || faults.broken.contains(name) { throw HostFault(description: "\(name) failed") }
-        let result = try body()
+        let result = try state.withLock { state in
+            if state.random.chance(state.faults.failure) || state.faults.broken.contains(step) {
+                throw HostFault(description: "\(step) failed")
+            }
+            // The orchestrator looks up digests before the agent's work begins, so lookups have no number.
+            guard step != .registryDigest, step != .localDigest else { return try body(&state) }
+            let number = state.log.count
+            state.log.append(step)
+            switch state.numberedFault {
+            case .before(number): throw HostFault(description: "fault before \(step)")
+            case .crash(let first) where number >= first: throw HostFault(description: "crashed at \(step)")
+            case .after(number):
+                _ = try body(&state)
+                throw HostFault(description: "fault after \(step)")
+            default: return try body(&state)
+            }
+        }
         try await wait()
-        if chance(faults.lie) { throw HostFault(description: "\(name) timed out") }
+        if chance(self.faults.lie) { throw HostFault(description: "\(step) timed out") }
         return result
     }
 
     private func wait() async throws {
-        let most = chance(faults.slowness) ? faults.slowest.inNanoseconds : 40_000_000
-        try await clock(.nanoseconds(Int64.random(in: 1_000_000...most, using: &random)))
+        let most = chance(self.faults.slowness) ? self.faults.slowest.inNanoseconds : 40_000_000
+        try await sleep(for: .nanoseconds(random(in: 1_000_000...most)))
     }
 
-    private func chance(_ probability: Double) -> Bool { random.chance(probability) }
+    private func sleep(for duration: Duration) async throws {
+        guard let (cluster, life) = self.simulation else { return }
+        try await cluster.clock(of: life).sleep(for: duration)
+    }
+
+    private func chance(_ probability: Double) -> Bool { state.withLock { $0.random.chance(probability) } }
+
+    private func random(in range: ClosedRange<Int64>) -> Int64 {
+        state.withLock { Int64.random(in: range, using: &$0.random) }
+    }
 
     // MARK: RuntimePort
 
-    func waitForPendingWork() async throws { try await step("waiting for containerd") {} }
+    func waitForPendingWork() async throws { try await step(.waitForPendingWork) { _ in } }
 
     func containers() async throws -> [ObservedContainer] {
-        try await step("list") { containers.keys.sorted().compactMap(observed) }
+        try await step(.containers) { state in state.containers.keys.sorted().compactMap(state.observed) }
     }
 
     func container(_ id: ContainerID) async throws -> ObservedContainer? {
-        try await step("get") { observed(id.description) }
-    }
-
-    private func observed(_ id: String) -> ObservedContainer? {
-        containers[id].map { container in
-            let task = container.pid.map { pid in
-                let status: ObservedTask.Status =
-                    container.isRunning ? .running : container.exitStatus == nil ? .created : .stopped
-                return ObservedTask(pid: pid, status: status, exitStatus: container.exitStatus ?? 0)
-            }
-            return ObservedContainer(
-                id: id,
-                task: task,
-                specification: SpecificationHash(of: container.service),
-                labels: container.service.labels
-            )
-        }
+        try await step(.container) { $0.observed(id.description) }
     }
 
     func registryDigest(_ reference: String) async throws -> String {
-        try await step("asking a registry") {
-            guard Self.canPull(reference) else { throw Cause(.notFound, "no registry has \(reference)") }
-            return "sha256:" + String(repeating: fingerprint(of: reference), count: 4)
+        try await step(.registryDigest) { state in
+            try state.checkRegistry(has: reference)
+            return Self.digest(reference, push: state.pushes[reference] ?? 0)
         }
     }
 
     func localDigest(_ reference: String) async throws -> String? {
-        try await step("looking for an image") {
-            images.first { $0.hasPrefix(reference + "@") }.map { String($0.dropFirst(reference.count + 1)) }
+        try await step(.localDigest) { state in
+            state.images.contains { Self.name(of: $0) == reference } ? Self.digest(reference) : nil
         }
     }
 
     func hasImage(_ reference: String, snapshotter: String) async throws -> Bool {
-        try await step("looking for an image") { images.contains(reference) }
+        try await step(.hasImage) { $0.hasImage(reference) }
     }
 
     func pull(
@@ -164,125 +258,143 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
         snapshotter: String,
         progress: @escaping @Sendable (PullStep) -> Void
     ) async throws {
-        try await clock(.milliseconds(Int64.random(in: 50...3000, using: &random)))
-        try await step("pull") {
-            guard Self.canPull(reference) else {
-                throw Cause(.notFound, "no registry has \(reference)")
-            }
-            images.insert(reference)
+        if let pullGate {
+            for await _ in pullGate {}
+            try Task.checkCancellation()
+        }
+        try await sleep(for: .milliseconds(random(in: 50...3000)))
+        try await step(.pull) { state in
+            try state.checkRegistry(has: reference)
+            state.images.insert(reference)
         }
         progress(PullStep(layer: "sha256:1", status: .known(.done)))
     }
 
     func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws {
-        try await step("create") {
+        try await step(.create) { state in
             let id = slot.id.description
-            guard containers[id] == nil else { return }
-            guard images.contains(slot.service.image) else { throw HostFault(description: "create: no image") }
-            containers[id] = Container(service: slot.service)
+            guard state.containers[id] == nil else { return }
+            guard state.hasImage(slot.service.image) else { throw HostFault(description: "create: no image") }
+            state.containers[id] = Container(service: slot.service)
         }
     }
 
     func relabel(_ slot: Slot, replacing old: Labels) async throws {
-        try await step("relabel") { containers[slot.id.description]?.service.labels = slot.service.labels }
+        try await step(.relabel) { $0.containers[slot.id.description]?.service.labels = slot.service.labels }
     }
 
     func createTask(_ id: ContainerID, log: String, _ limits: LogLimits) async throws -> UInt32 {
-        try await step("create of a task") {
+        try await step(.createTask) { state in
             let id = id.description
-            guard let container = containers[id] else { throw HostFault(description: "task: no container \(id)") }
-            guard namespaces.contains(id) else { throw HostFault(description: "task: no namespace \(id)") }
-            guard !container.isRunning else { throw HostFault(description: "task: \(id) has one that runs") }
-            lastPID += 1
-            containers[id]?.pid = lastPID
-            containers[id]?.exitStatus = nil
-            return lastPID
+            guard let container = state.containers[id] else { throw HostFault(description: "no container \(id)") }
+            guard state.namespaces.contains(id) else { throw HostFault(description: "no namespace for \(id)") }
+            guard !container.isRunning else { throw HostFault(description: "\(id) is already running") }
+            state.lastPID += 1
+            state.containers[id]?.pid = state.lastPID
+            state.containers[id]?.exitStatus = nil
+            return state.lastPID
         }
     }
 
     func startTask(_ id: ContainerID) async throws {
+        let key = id.description
         // Check before the delay: the daemon cannot cancel this call if the service becomes run-once meanwhile.
-        let needsLease = runsOnce(id.description)
-        try await step("start") {
-            let id = id.description
-            guard let container = containers[id], container.pid != nil, container.exitStatus == nil else {
+        let needsLease = self.simulation.map { $0.cluster.runsOnce(key, as: $0.life.index) } ?? false
+        try await step(.startTask) { state in
+            guard let container = state.containers[key], container.pid != nil, container.exitStatus == nil else {
                 throw HostFault(description: "start: \(id) has no task")
             }
-            guard attached[id] != nil else { throw HostFault(description: "start: \(id) has no network") }
-            containers[id]?.isRunning = true
-            if needsLease { startedOnce(id) }
+            guard state.attached[key] != nil else { throw HostFault(description: "start: \(id) has no network") }
+            let isBad = !state.badVariables.isDisjoint(with: container.service.process.env)
+            let exitStatus = state.exitsAtOnce[id.service] ?? (isBad ? 1 : nil)
+            state.containers[key]?.exitStatus = exitStatus
+            state.containers[key]?.isRunning = exitStatus == nil
+            // This check only reads the other hosts, so it is safe under this host's lock.
+            if needsLease, let (cluster, life) = state.simulation { cluster.startedOnce(key, on: life.index) }
         }
     }
 
     func stop(_ id: ContainerID, grace: Duration) async throws -> UInt32? {
-        try await step("stop") {
+        try await step(.stop) { state in
             let id = id.description
-            guard containers[id]?.pid != nil else { return nil }
-            let status = containers[id]?.exitStatus ?? 143
-            containers[id]?.pid = nil
-            containers[id]?.isRunning = false
-            containers[id]?.exitStatus = nil
-            return status
+            guard let container = state.containers[id], container.pid != nil else { return nil }
+            state.stopped.append(id)
+            state.graces[id] = grace
+            state.containers[id] = Container(service: container.service, gaveLeaseBack: container.gaveLeaseBack)
+            return container.exitStatus ?? 143
         }
     }
 
-    func delete(_ id: String) async throws { try await step("delete") { containers[id] = nil } }
+    func delete(_ id: String) async throws { try await step(.delete) { $0.containers[id] = nil } }
 
-    func sweep(keeping: Set<String>) async throws -> [String] { try await step("sweep") { [] } }
+    func sweep(keeping: Set<String>) async throws -> [String] { try await step(.sweep) { _ in [] } }
 
     // MARK: NetworkPort
 
     func namespacePath(_ id: ContainerID) -> String { "/ns/\(id)" }
 
     func makeNamespace(_ id: ContainerID) async throws {
-        try await step("making a namespace") { _ = namespaces.insert(id.description) }
+        try await step(.makeNamespace) { _ = $0.namespaces.insert(id.description) }
     }
 
     func attach(_ id: ContainerID, loopbackOnly: Bool) async throws -> IPv4Address? {
-        let address = loopbackOnly ? nil : try await allocate(id.description)
-        return try await step("CNI ADD") {
-            let id = id.description
-            guard namespaces.contains(id) else { throw HostFault(description: "CNI ADD: no namespace \(id)") }
-            let other = attached.first { $0.key != id && $0.value != nil && $0.value == address }?.key
-            if let other, let address { doubleAddress = "\(address) of \(other) and \(id)" }
-            attached[id] = .some(address)
+        let id = id.description
+        let allocated = loopbackOnly ? nil : try await allocate(id)
+        return try await step(.attach) { state in
+            guard state.namespaces.contains(id) else { throw HostFault(description: "CNI ADD: no namespace \(id)") }
+            let others = state.attached.filter { $0.key != id }.compactMapValues { $0 }
+            // Without a simulation, the host chooses the address.
+            let free = (9..<UInt8.max).lazy.map { IPv4Address(172, 16, 0, $0) }.first { !others.values.contains($0) }
+            let address = loopbackOnly ? nil : allocated ?? state.attached[id].flatMap { $0 } ?? free
+            if let other = others.first(where: { $0.value == address }) {
+                state.doubleAddress = "\(other.value) of \(other.key) and \(id)"
+            }
+            state.attached[id] = .some(address)
             return address
         }
     }
 
-    func address(_ id: String) async throws -> IPv4Address? {
-        try await step("reading an address") { attached[id] ?? nil }
+    /// Asks the simulated daemon for an address, as the CNI plugin does. Returns nil if there is no simulation.
+    private func allocate(_ id: String) async throws -> IPv4Address? {
+        guard let (cluster, life) = self.simulation else { return nil }
+        guard let address = try await life.daemon?.addresses.allocate([id], node: cluster.node(life.index).id)[id]
+        else { throw HostFault(description: "the daemon did not allocate an address") }
+        return address
     }
 
+    func address(_ id: String) async throws -> IPv4Address? { try await step(.address) { $0.attached[id] ?? nil } }
+
     func isAttached(_ id: ContainerID) async throws -> Bool {
-        try await step("CNI CHECK") { attached[id.description] != nil }
+        try await step(.isAttached) { $0.attached[id.description] != nil }
     }
 
     func detach(_ id: String) async throws {
-        try await step("CNI DEL") {
-            attached[id] = nil
-            namespaces.remove(id)
+        try await step(.detach) { state in
+            state.attached[id] = nil
+            state.namespaces.remove(id)
         }
     }
 
-    func attachedIDs() async throws -> [String] { try await step("listing namespaces") { namespaces.sorted() } }
+    func attachedIDs() async throws -> [String] { try await step(.attachedIDs) { $0.namespaces.sorted() } }
 
-    // MARK: FilesPort
+    // MARK: FilesPort and SandboxPort
 
-    func files(_ id: ContainerID) -> SlotFiles {
-        SlotFiles(directory: "/c/\(id)")
-    }
+    func files(_ id: ContainerID) -> SlotFiles { SlotFiles(directory: "/c/\(id)") }
 
     func prepare(_ slot: Slot, address: IPv4Address?) async throws -> SlotFiles {
-        try await step("making files") { _ = directories.insert(slot.id.description) }
+        try await step(.prepareFiles) { _ = $0.directories.insert(slot.id.description) }
         return files(slot.id)
     }
 
-    func remove(_ id: String) async throws { try await step("removing files") { _ = directories.remove(id) } }
+    func remove(_ id: String) async throws { try await step(.removeFiles) { _ = $0.directories.remove(id) } }
 
-    func ids() async throws -> [String] { try await step("listing files") { directories.sorted() } }
+    func ids() async throws -> [String] { try await step(.listFiles) { $0.directories.sorted() } }
 
-    func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] { [] }
+    func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] {
+        self.simulation == nil ? ["last words of \(id)"] : []
+    }
+
+    func prepareSandbox(for slot: Slot) {}
 
     // MARK: ProbePort
 
@@ -290,8 +402,10 @@ final class SimulatedHost: HostPorts, @unchecked Sendable {  // why: one thread 
 
     func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
         guard (try? await wait()) != nil else { return .unknown }
+        let faults = self.faults
         let isSick = containers["\(id)"]?.service.process.args.contains { $0 == faults.sickArgument } ?? false
-        return chance(faults.sickness) || isSick ? .unhealthy("it is sick") : .healthy
+        let fails = chance(faults.sickness) || isSick || self.unhealthy.contains(id.service)
+        return fails ? .unhealthy("simulated failure") : .healthy
     }
 
     // MARK: ProcessPort

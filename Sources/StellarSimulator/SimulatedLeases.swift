@@ -85,7 +85,3 @@ struct SimulatedClusterPort: ClusterPort {
     func drain(_ id: ContainerID, replica: Replica) {}
     func announce(isUnfit: Bool) {}
 }
-
-extension SimulatedHost: SandboxPort {
-    func prepareSandbox(for slot: Slot) {}
-}

@@ -7,6 +7,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// The digests of an app's images: found out once by the node that takes a command, and the same on all nodes.
@@ -27,7 +28,7 @@ import Testing
     @Test func aTagThatWasPushedAgainIsDeployedByTheNextCreate() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
-            let first = "\(Self.image)@\(FakeHost.digest(Self.image))"
+            let first = "\(Self.image)@\(SimulatedHost.digest(Self.image))"
             #expect(try images(nodes) == [first])
             let pids = try nodes["n1"].host.pid("demo.web.0")
             // Nothing new: nothing is replaced.
@@ -37,16 +38,16 @@ import Testing
             try await nodes["n1"].apps.scale("demo", to: 4) { _ in }
             #expect(try images(nodes) == [first])
             try await nodes["n1"].apps.create(app) { _ in }
-            #expect(try images(nodes) == ["\(Self.image)@\(FakeHost.digest(Self.image, push: 1))"])
+            #expect(try images(nodes) == ["\(Self.image)@\(SimulatedHost.digest(Self.image, push: 1))"])
             let shown = try await nodes["n1"].view.application("demo")
-            #expect(Set(shown.services.map(\.imageDigest)) == [FakeHost.digest(Self.image, push: 1)])
+            #expect(Set(shown.services.map(\.imageDigest)) == [SimulatedHost.digest(Self.image, push: 1)])
             #expect(Set(shown.services.map(\.image)) == [Self.image])
         }
     }
 
     @Test func anotherTagOfTheSameImageReplacesNothing() async throws {
         try await FakeNodes.with(["n1"]) { nodes in
-            let digest = "@" + FakeHost.digest("x")
+            let digest = "@" + SimulatedHost.digest("x")
             try await nodes["n1"].apps.create(.sample("demo", [.sample("web", image: "docker.io/x/y:1" + digest)])) {
                 _ in
             }
@@ -80,7 +81,9 @@ import Testing
             do {
                 try await nodes["n1"].apps.create(.sample("demo", [service]), log.report)
                 let expected = try #require(push)
-                #expect(try images(nodes, ["n1"]) == ["\(Self.image)@\(FakeHost.digest(Self.image, push: expected))"])
+                #expect(
+                    try images(nodes, ["n1"]) == ["\(Self.image)@\(SimulatedHost.digest(Self.image, push: expected))"]
+                )
                 // That it is not the registry's answer is said.
                 #expect(log.words.isEmpty == (isInRegistry || policy != nil))
             } catch let error as AppError {

@@ -4,6 +4,7 @@ import StellarTestKit
 import Testing
 
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// The merge rules of an app's records, and the cache and collector that use them.

@@ -9,6 +9,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Conflicts and faults of commands: concurrent commands about one app, nodes that die in the middle, repeated and late

@@ -5,15 +5,16 @@ import StellarTestKit
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarSimulator
 @testable import StellarState
 
-/// A reconciler on a fake host and a real database. Each run on the same two is a start of the daemon.
+/// A reconciler on a simulated host and a real database. Each run on the same two is a start of the daemon.
 struct FakeNode: Sendable {
-    let host: FakeHost
+    let host: SimulatedHost
     let database: Database
     static let id = "n1"
 
-    static func with(_ host: FakeHost = FakeHost(), _ body: (FakeNode) async throws -> Void) async throws {
+    static func with(_ host: SimulatedHost = .sample(), _ body: (FakeNode) async throws -> Void) async throws {
         try await TemporaryDirectory.with { path in
             let database = try await Database.open(path: path + "/test.db")
             try await body(FakeNode(host: host, database: database))
@@ -25,20 +26,18 @@ struct FakeNode: Sendable {
     func run<Result: Sendable>(
         awaitsOthers: @escaping @Sendable () async -> Bool = { false },
         recordsWait: Duration = .seconds(3600),
-        _ body: @Sendable (FakeDaemon) async throws -> Result
+        _ body: @Sendable (SimulatedDaemon) async throws -> Result
     ) async throws -> Result {
         let node = Node(id: Self.id, address: "127.0.0.1:9000")
-        let daemon = try await FakeDaemon(
+        let daemon = try await SimulatedDaemon(
             node,
             on: host,
-            database,
-            remote: { _ in NoNode() },
-            nodes: { NodeView.all([], own: node) },
-            awaitsOthers: awaitsOthers,
+            database: database,
+            peers: FakePeers(remote: { _ in NoNode() }, members: { NodeView.all([], own: node) }, isWaiting: awaitsOthers),
             recordsWait: recordsWait
         )
         return try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask { await daemon.run() }
+            group.addTask { await daemon.runControlPlane() }
             let result = try await body(daemon)
             group.cancelAll()
             return result

@@ -9,16 +9,17 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
-/// Several nodes in one process: real stores on real databases, real reconcilers and coordinators on fake hosts. They
+/// Several nodes in one process: real stores on real databases, real control planes on simulated hosts. They
 /// communicate only by calls, and by ``exchange(_:_:)`` at a test's request; any node can be down.
 final class FakeNodes: Sendable {
     struct Member: Sendable {
         var name: String
-        var host: FakeHost
+        var host: SimulatedHost
         var database: Database
-        var daemon: FakeDaemon
+        var daemon: SimulatedDaemon
 
         var store: ReplicatedStore { daemon.store }
         var reconciler: Reconciler { daemon.reconciler }
@@ -70,7 +71,7 @@ final class FakeNodes: Sendable {
         nodes.state.withLock { $0.labels = labels }
         try await TemporaryDirectory.with { directory in
             for name in names {
-                try await nodes.start(name, FakeHost(), try await Database.open(path: "\(directory)/\(name).db"))
+                try await nodes.start(name, .sample(), try await Database.open(path: "\(directory)/\(name).db"))
             }
             let outcome: Result<Void, any Error>
             do {
@@ -123,9 +124,9 @@ final class FakeNodes: Sendable {
         await end(name)
     }
 
-    private func start(_ name: String, _ host: FakeHost, _ database: Database) async throws {
+    private func start(_ name: String, _ host: SimulatedHost, _ database: Database) async throws {
         let member = try await member(name, host, database)
-        let run = Task { await member.daemon.run() }
+        let run = Task { await member.daemon.runControlPlane() }
         state.withLock { state in
             state.members[name] = member
             state.runs[name] = run
@@ -138,13 +139,16 @@ final class FakeNodes: Sendable {
         await run?.value
     }
 
-    private func member(_ name: String, _ host: FakeHost, _ database: Database) async throws -> Member {
-        let daemon = try await FakeDaemon(
+    private func member(_ name: String, _ host: SimulatedHost, _ database: Database) async throws -> Member {
+        let daemon = try await SimulatedDaemon(
             Node(id: name, address: "\(name):9000", labels: state.withLock { $0.labels[name] ?? [:] }),
             on: host,
-            database,
-            remote: { [unowned self] view in Remote(nodes: self, name: view.id) },
-            nodes: { [weak self] in self?.views(of: name) ?? [] }
+            database: database,
+            peers: FakePeers(
+                remote: { [unowned self] view in Remote(nodes: self, name: view.id) },
+                members: { [weak self] in self?.views(of: name) ?? [] },
+                isWaiting: { false }
+            )
         )
         return Member(name: name, host: host, database: database, daemon: daemon)
     }

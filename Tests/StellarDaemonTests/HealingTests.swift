@@ -8,6 +8,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Replicas that leave lost nodes and those that are to be emptied, on several nodes with real stores, coordinators and reconcilers.

@@ -6,6 +6,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// A person moves a replica with its volumes, on several nodes with real stores, coordinators and reconcilers.

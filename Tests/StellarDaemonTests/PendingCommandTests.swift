@@ -8,6 +8,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Commands that have not written their record yet, because they pull images: all nodes know them and can end them.
@@ -164,7 +165,7 @@ import Testing
         try await FakeNodes.with { nodes in
             let one = try nodes["n1"]
             try await one.apps.create(app) { _ in }
-            let images = try one.apps.cache.current.desired("demo").images
+            let images = try one.apps.context.cache.current.desired("demo").images
             try await one.apps.commands.run(.stop("demo")) { _ in }
             one.host.state.withLock { $0.pushes[app.services[0].image] = 1 }
             let command: @Sendable () async throws -> Void = {
@@ -174,7 +175,7 @@ import Testing
                 try await nodes.restart("n1") { nodes.state.withLock { $0.tamper = nil } }
             }
             try await eventually("it runs") { nodes.running.values.joined().count == 3 ? true : nil }
-            let after = try nodes["n1"].apps.cache.current.desired("demo")
+            let after = try nodes["n1"].apps.context.cache.current.desired("demo")
             #expect(after.images == images && after.stopped.isEmpty && after.scaled.isEmpty == (verb == "start"))
         }
     }

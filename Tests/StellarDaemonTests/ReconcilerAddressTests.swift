@@ -5,6 +5,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarSimulator
 @testable import StellarState
 
 /// The addresses of containers, whatever was left of an earlier form or on an older disk.
@@ -55,8 +56,7 @@ struct ReconcilerAddressTests {
                 let addresses = try await daemon.addresses.allocate(["demo.web.0"], node: FakeNode.id)
                 node.host.state.withLock { state in
                     state.containers = [:]
-                    state.attached = ["demo.web.0"]
-                    state.addresses = addresses
+                    state.attached = addresses
                 }
             }
             try await node.run { daemon in
@@ -76,14 +76,15 @@ struct ReconcilerAddressTests {
                 try await daemon.apps.create(app) { _ in }
                 let known = try await daemon.addresses.allocate(ids, node: FakeNode.id)
                 node.host.state.withLock {
-                    ($0.addresses[ids[0]], $0.addresses[ids[1]]) = (known[ids[1]], known[ids[0]])
+                    $0.attached[ids[0]] = known[ids[1]]
+                    $0.attached[ids[1]] = known[ids[0]]
                 }
             }
             node.host.setFault(.before(failingStep))
             try await node.run { daemon in
                 try await daemon.reconciler.recover()
-                let (actual, steps) = node.host.state.withLock { ($0.addresses, $0.log) }
-                #expect(steps[failingStep] == "address")
+                let (actual, steps) = node.host.state.withLock { ($0.attached.compactMapValues { $0 }, $0.log) }
+                #expect(steps[failingStep] == .address)
                 for id in ids { #expect(await daemon.addresses.address(of: id, node: FakeNode.id) == actual[id]) }
             }
         }

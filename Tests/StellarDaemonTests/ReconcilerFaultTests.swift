@@ -6,6 +6,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Each step of create and delete fails once, and the daemon dies at each step once.
@@ -117,7 +118,11 @@ struct ReconcilerFaultTests {
                 return try #require(daemon.store.value(StoreBucket.apps, "demo"))
             }
             let before = node.host.state.withLock { state in
-                state.containers["old.web.0"] = FakeHost.Container(service: .sample("web"), pid: 7, isRunning: true)
+                state.containers["old.web.0"] = SimulatedHost.Container(
+                    service: .sample("web"),
+                    pid: 7,
+                    isRunning: true
+                )
                 return state
             }
             try await FakeNode.with(node.host) { replaced in
@@ -180,8 +185,8 @@ struct ReconcilerFaultTests {
             _ = try await node.run { daemon in
                 try await daemon.apps.create(.sample("demo", [.sample("web"), .sample("job")])) { _ in }
             }
-            let address = try #require(node.host.state.withLock { $0.addresses["demo.web.0"] })
-            node.host.state.withLock { $0.addresses["demo.job.0"] = address }
+            let address = try #require(node.host.state.withLock { $0.attached["demo.web.0"] ?? nil })
+            node.host.state.withLock { $0.attached["demo.job.0"] = address }
             try await FakeNode.with(node.host) { replaced in
                 try await replaced.run { daemon in
                     _ = try await daemon.addresses.allocate(["x.y.0"], node: FakeNode.id)
@@ -199,9 +204,13 @@ struct ReconcilerFaultTests {
     @Test func unknownContainersOfAnEarlierStartAreSwept() async throws {
         try await FakeNode.with { node in
             node.host.state.withLock { state in
-                state.containers["old.web.0"] = FakeHost.Container(service: .sample("web"), pid: 7, isRunning: true)
+                state.containers["old.web.0"] = SimulatedHost.Container(
+                    service: .sample("web"),
+                    pid: 7,
+                    isRunning: true
+                )
                 state.namespaces = ["old.web.0", "lost.web.0"]
-                state.attached = ["lost.web.0"]
+                state.attached = ["lost.web.0": IPv4Address(172, 16, 0, 9)]
                 state.directories = ["gone.web.0"]
             }
             try await node.run { daemon in

@@ -10,6 +10,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarNet
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 @Suite(.timeLimit(.minutes(10)))
@@ -49,8 +50,8 @@ struct ReconcilerTests {
                 try await daemon.apps.create(app) { _ in }
                 #expect(ids.map(node.host.pid) == pids)
                 // A pass of the reconciler may come between.
-                let steps = node.host.state.withLock { $0.log.filter { $0 != "containers" } }
-                #expect(steps == ["container", "container", "container"])
+                let steps = node.host.state.withLock { $0.log.filter { $0 != .containers } }
+                #expect(steps == [.container, .container, .container])
             }
         }
     }
@@ -142,7 +143,7 @@ struct ReconcilerTests {
             node.host.setFault(.none)
             try await node.run { daemon in
                 try await daemon.reconciler.recover()
-                #expect(node.host.state.withLock { !$0.log.contains("createTask") })
+                #expect(node.host.state.withLock { !$0.log.contains(.createTask) })
             }
         }
     }
@@ -263,7 +264,7 @@ struct ReconcilerTests {
             try await node.run { daemon in
                 try await daemon.apps.create(.sample("demo", [.sample("web", restart: policy)])) { _ in }
                 let first = node.host.pid("demo.web.0")
-                node.host.exit("demo.web.0", 1)
+                node.host.end("demo.web.0", 1)
                 daemon.signals.yield(.exited(id: "demo.web.0", status: 1))
                 try await eventually("it runs again") {
                     node.host.running == ["demo.web.0"] && node.host.pid("demo.web.0") != first ? true : nil
@@ -322,18 +323,12 @@ struct ReconcilerTests {
     @Test func rebootBringsEverythingBack() async throws {
         try await FakeNode.with { node in
             try await node.run { _ = try await $0.apps.create(app) { _ in } }
-            node.host.state.withLock { state in
-                (state.namespaces, state.attached) = ([], [])
-                for id in state.containers.keys {
-                    state.containers[id]?.pid = nil
-                    state.containers[id]?.isRunning = false
-                }
-            }
+            node.host.reboot()
             try await node.run { daemon in
                 try await daemon.reconciler.recover()
                 try await eventually("all run") { node.host.running == ids ? true : nil }
             }
-            #expect(node.host.state.withLock { $0.attached.sorted() } == ids)
+            #expect(node.host.state.withLock { $0.attached.keys.sorted() } == ids)
         }
     }
 
@@ -402,7 +397,7 @@ struct ReconcilerTests {
     @Test func deleteEndsAPullThatNeverEnds() async throws {
         let big = App.sample("demo", [.sample("web", image: "big")])
         let (gate, continuation) = AsyncStream.makeStream(of: Void.self)
-        try await FakeNode.with(FakeHost(gate: gate)) { node in
+        try await FakeNode.with(SimulatedHost.sample(pullGate: gate)) { node in
             try await node.run { daemon in
                 async let created = failure { try await daemon.apps.create(big) { _ in } }
                 try await eventually("the create waits for its images") {
@@ -451,13 +446,13 @@ struct ReconcilerTests {
         let image = "docker.io/library/nope:latest"
         let app = App.sample("demo", [.sample("web"), .sample("job", image: image)])
         let (gate, continuation) = AsyncStream.makeStream(of: Void.self)
-        let host = FakeHost(gate: gate)
+        let host = SimulatedHost.sample(pullGate: gate)
         try await FakeNode.with(host) { node in
             try await node.run { daemon in
                 try await daemon.reconciler.recover()
                 async let created = failure { try await daemon.apps.create(app) { _ in } }
                 try await eventually("the create waits for its images") {
-                    host.state.withLock { $0.log.contains("hasImage") } ? true : nil
+                    host.state.withLock { $0.log.contains(.hasImage) } ? true : nil
                 }
                 host.state.withLock { _ = $0.missingImages.insert(image) }
                 // The web service could run, but the app may still fail.
@@ -517,7 +512,7 @@ struct ReconcilerTests {
             var job = Service.sample("job")
             job.restart = RestartPolicy(condition: .always, maxRetries: 1, delay: .milliseconds(100))
             let app = App.sample("demo", [job])
-            @Sendable func isOver(_ daemon: FakeDaemon) async throws {
+            @Sendable func isOver(_ daemon: SimulatedDaemon) async throws {
                 try await eventually("it has given up") {
                     await daemon.reconciler.statuses.values.allSatisfy { $0.isOver && $0.state == .failed } ? true : nil
                 }

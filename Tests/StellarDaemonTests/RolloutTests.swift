@@ -7,6 +7,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Rollouts on several nodes: real stores, coordinators and reconcilers on fake hosts.
@@ -189,7 +190,8 @@ struct RolloutTests {
                     guard line.state == .starting else { return }
                     for host in hosts {
                         host.state.withLock {
-                            ($0.images, $0.missingImages) = ($0.images.subtracting([image]), [image])
+                            $0.images = $0.images.filter { !$0.hasPrefix(image) }
+                            $0.missingImages = [image]
                         }
                     }
                 }

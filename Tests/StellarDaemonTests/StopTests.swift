@@ -4,6 +4,7 @@ import Testing
 
 @testable import StellarDaemon
 @testable import StellarOrchestrator
+@testable import StellarSimulator
 @testable import StellarState
 
 /// Apps that people stop and start again.
@@ -51,7 +52,7 @@ import Testing
             #expect(deploy.spec(given: stopped)?.services[0].replicas == 3 && deploy.notes(given: stopped).count == 1)
             try await apps.commands.run(deploy) { _ in }
             #expect(nodes.running.values.joined().count == 3)
-            #expect(try apps.cache.current.desired("demo").scaled == ["web"])
+            #expect(try apps.context.cache.current.desired("demo").scaled == ["web"])
         }
     }
 

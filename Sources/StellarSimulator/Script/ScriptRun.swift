@@ -135,10 +135,10 @@ final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulati
         cluster.task(life) {
             do {
                 switch command {
-                case .create(let app): try await apps.commands.run(.deploy(app)) { _ in }
+                case .create(let app): try await apps.create(app) { _ in }
                 case .scale(let name, let replicas):
-                    try await apps.commands.run(.scale(name, replicas: replicas)) { _ in }
-                case .delete(let name): try await apps.commands.run(.delete(name)) { _ in }
+                    try await apps.scale(name, to: replicas) { _ in }
+                case .delete(let name): try await apps.delete(name) { _ in }
                 }
                 ended(nil)
             } catch {

@@ -46,7 +46,7 @@ struct HealingFaultTests {
     ) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", replicas: 1)
-            cluster.hosts[(cluster.home + full) % 3].faults.broken = ["pull"]
+            cluster.hosts[(cluster.home + full) % 3].faults.broken = [.pull]
             cluster.powerOff(cluster.home)
             cluster.run(for: .seconds(90))
             return cluster.versions
@@ -59,7 +59,7 @@ struct HealingFaultTests {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", #""update": {"order": "stop_first"}"#, replicas: 1)
             let home = cluster.home
-            for host in cluster.hosts { host.faults.broken = ["pull"] }
+            for host in cluster.hosts { host.faults.broken = [.pull] }
             return [NodeSchedule.draining, nil].map { schedule in
                 cluster.schedule(home, schedule)
                 cluster.run(for: .seconds(80))
@@ -100,7 +100,7 @@ struct HealingFaultTests {
             cluster.powerOff(2)
             // Until one node has the caretaker's decision.
             _ = cluster.run(within: .seconds(60), every: .milliseconds(1)) {
-                cluster.lives.contains { $0?.daemon?.apps.cache.current.apps["shop"]?.moves.isEmpty == false }
+                cluster.lives.contains { $0?.daemon?.apps.context.cache.current.apps["shop"]?.moves.isEmpty == false }
             }
             try cluster.deploy("2", replicas: 4, on: node, seconds: 90)
             return cluster.versions

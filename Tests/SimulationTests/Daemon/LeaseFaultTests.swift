@@ -13,7 +13,7 @@ struct LeaseFaultTests {
     @Test(arguments: ClusterSimulation.seeds) func aReplicaThatIsBeingRemovedIsKilled(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", Self.once)
-            cluster.hosts[1].faults.delays["stop"] = .seconds(100)
+            cluster.hosts[1].faults.delays[.stop] = .seconds(100)
             cluster.command(seconds: 5) { try await $0.delete("shop") { _ in } }
             let before = cluster.counts[1]
             cluster.cutOff(1)
@@ -29,7 +29,7 @@ struct LeaseFaultTests {
     ) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1")
-            cluster.hosts[1].faults.delays["making a namespace"] = .seconds(60)
+            cluster.hosts[1].faults.delays[.makeNamespace] = .seconds(60)
             for id in cluster.hosts[1].running { cluster.endProcess(id, on: 1, status: 1) }
             cluster.run(for: .seconds(10))
             try cluster.deploy("1", Self.once, seconds: 10)
@@ -55,9 +55,9 @@ struct LeaseFaultTests {
     @Test(arguments: ClusterSimulation.seeds) func aReplicaThatWaitsForItsLeaseMovesOnce(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", Self.once, replicas: 1)
-            cluster.hosts[cluster.home].faults.broken = ["list", "get", "stop", "delete"]
+            cluster.hosts[cluster.home].faults.broken = [.containers, .container, .stop, .delete]
             cluster.run(for: .seconds(200))
-            let moves = cluster.lives[0]?.daemon?.apps.cache.current.apps["shop"]?.moves.values.map(\.tried)
+            let moves = cluster.lives[0]?.daemon?.apps.context.cache.current.apps["shop"]?.moves.values.map(\.tried)
             return (cluster.versions, moves)
         }
         #expect(found == (["1"], [[]]))
@@ -77,7 +77,9 @@ struct LeaseFaultTests {
             }
             cluster.powerOff(try #require(lost))
             cluster.run(for: .seconds(150))
-            let moves = cluster.lives[cluster.up[0]]?.daemon?.apps.cache.current.apps["shop"]?.moves.values.map(\.tried)
+            let moves = cluster.lives[cluster.up[0]]?.daemon?.apps.context.cache.current.apps["shop"]?.moves.values.map(
+                \.tried
+            )
             return (cluster.versions.count, moves)
         }
         // The paused rollout has an extra replica, so the lost node had two of four.

@@ -26,7 +26,7 @@ struct PartitionTests {
             try cluster.deploy("1", Self.healthCheck)
             for node in sick { cluster.hosts[node].faults.sickArgument = "2" }
             // Slow starts make node 2 write its outcome last.
-            cluster.hosts[2].faults.delays["start"] = .seconds(sick == [2] ? 10 : 80)
+            cluster.hosts[2].faults.delays[.startTask] = .seconds(sick == [2] ? 10 : 80)
             let app = try ClusterSimulation.shop(
                 "2",
                 Self.healthCheck.replacing("40s", with: sick == [2] ? "40s" : "100s")

@@ -29,7 +29,7 @@ struct RolloutFaultTests {
     ) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", Self.checked())
-            for host in cluster.hosts { host.faults.delays["start"] = .seconds(5) }
+            for host in cluster.hosts { host.faults.delays[.startTask] = .seconds(5) }
             try cluster.deploy("2", Self.checked(), seconds: 0)
             let hasPassed = cluster.run(within: .seconds(30), every: .milliseconds(100)) {
                 cluster.versions.count { $0 == "1" } == 2
@@ -59,7 +59,7 @@ struct RolloutFaultTests {
     {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1")
-            for host in cluster.hosts { host.faults.broken = ["making files"] }
+            for host in cluster.hosts { host.faults.broken = [.prepareFiles] }
             try cluster.deploy("2")
             return (cluster.versions, cluster.rollout)
         }
@@ -84,7 +84,7 @@ struct RolloutFaultTests {
     @Test(arguments: ClusterSimulation.seeds) func aNodeInTroubleChangesItsReplicasOneByOne(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", #""node": "n1""#)
-            cluster.hosts[1].faults.broken = ["list"]
+            cluster.hosts[1].faults.broken = [.containers]
             cluster.run(for: .seconds(40))
             try cluster.deploy("2", #""node": "n1""#, seconds: 0)
             let wasShort = cluster.run(within: .seconds(40), every: .milliseconds(20)) { cluster.counts[1] < 2 }
@@ -96,7 +96,7 @@ struct RolloutFaultTests {
     @Test(arguments: ClusterSimulation.seeds) func aNodeWithoutContainerdRollsNothingBack(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", #""mode": "global""#, replicas: nil)
-            cluster.hosts[1].faults.broken = ["list", "get", "create", "stop"]
+            cluster.hosts[1].faults.broken = [.containers, .container, .create, .stop]
             cluster.run(for: .seconds(40))
             try cluster.deploy("2", #""mode": "global""#, replicas: nil, seconds: 60)
             let without = (cluster.versions, cluster.rollout)

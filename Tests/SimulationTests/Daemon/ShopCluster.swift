@@ -72,11 +72,13 @@ extension ClusterSimulation {
     var home: Int { counts.firstIndex { $0 > 0 } ?? 0 }
 
     var rollout: Rollout.State? {
-        up.first.flatMap { lives[$0]?.daemon?.apps.cache.current.apps["shop"]?.rollout?.state }
+        up.first.flatMap { lives[$0]?.daemon?.apps.context.cache.current.apps["shop"]?.rollout?.state }
     }
 
     /// How many replicas are on their way to another node.
-    var moves: Int { up.first.flatMap { lives[$0]?.daemon?.apps.cache.current.apps["shop"]?.movesUnderWay.count } ?? 0 }
+    var moves: Int {
+        up.first.flatMap { lives[$0]?.daemon?.apps.context.cache.current.apps["shop"]?.movesUnderWay.count } ?? 0
+    }
 
     func setSick(_ version: String) { for host in hosts { host.faults.sickArgument = version } }
     func cutOff(_ node: Int) { gossip.network.groups[node] = 1 }

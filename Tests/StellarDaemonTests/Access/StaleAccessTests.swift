@@ -6,6 +6,7 @@ import Testing
 
 @testable import StellarAgent
 @testable import StellarDaemon
+@testable import StellarSimulator
 @testable import StellarState
 
 /// The role deploy acts through a node that has not seen what an admin did.

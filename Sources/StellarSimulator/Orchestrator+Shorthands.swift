@@ -1,12 +1,9 @@
 import StellarCore
+import StellarOrchestrator
+import StellarState
 
-@testable import StellarOrchestrator
-@testable import StellarState
-
-/// Shorthands that give commands as the API handlers do.
+/// Shorthands that run commands as the API handlers do, for scripts and tests.
 extension Orchestrator {
-    var cache: LiveAppCache { context.cache }
-
     @discardableResult
     func create(
         _ app: App,
