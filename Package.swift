@@ -111,8 +111,9 @@ let package = Package(
         library(
             "StellarSimulator",
             [
-                "StellarAgent", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip", "StellarOrchestrator",
-                "StellarSimulation", "StellarState", "StellarStorage", "StellarStore", "StellarSystem", logging,
+                "StellarAgent", "StellarAPI", "StellarCore", "StellarDaemon", "StellarGossip", "StellarNet",
+                "StellarOrchestrator", "StellarSimulation", "StellarState", "StellarStorage", "StellarStore",
+                "StellarSystem", logging,
             ]
         ),
         // The daemon joins the three engines below, which never import each other.

@@ -120,24 +120,6 @@ extension ClusterSimulation {
     }
 }
 
-/// The cluster as a simulated node's orchestrator sees it. Simulated hosts have no proxy, and no other processes on their ports.
-struct SimulatedEnvironment: OrchestratorEnvironment {
-    let life: SimulatedLife
-    let cluster: ClusterSimulation
-    let proxyPorts: [UInt16] = [80, 443]
-
-    func nodes() -> [NodeView] { cluster.views(of: life.index) }
-    func nodeChanges() -> any AsyncSequence & Sendable { life.nodeChanges.stream }
-
-    func agent(of node: NodeView) -> any AppNode {
-        SimulatedRemoteNode(life: life, index: cluster.index(of: node.id), cluster: cluster)
-    }
-
-    func isCutOff() -> Bool { false }
-    func checkProxySettings(of app: App) {}
-    func firstConflict(with ports: [PublishedPort], on nodes: Set<String>?) -> PortConflict? { nil }
-}
-
 /// Another node's agent, reached through simulated calls.
 struct SimulatedRemoteNode: AppNode {
     let life: SimulatedLife

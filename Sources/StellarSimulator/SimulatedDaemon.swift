@@ -92,6 +92,7 @@ extension SimulatedDaemon {
             logger: Self.silent
         )
         store.connect(SimulatedStoreTransport(life: life, cluster: cluster))
+        let environment = SimulatedEnvironment(life: life, cluster: cluster)
         try await self.init(
             node: own,
             host: cluster.hosts[life.index],
@@ -100,14 +101,14 @@ extension SimulatedDaemon {
             subnet: cluster.subnet(life.index),
             leases: Leases(
                 own: own.id,
-                book: cluster.leaseTable(life.index, clock),
+                table: cluster.leaseTable(life.index, clock),
                 others: SimulatedLeases(life: life, cluster: cluster),
                 nodes: { Set(store.machines) },
                 clock: clock,
                 logger: Self.silent
             ),
-            cluster: SimulatedClusterPort(life: life, cluster: cluster, store: store),
-            environment: SimulatedEnvironment(life: life, cluster: cluster),
+            cluster: SimulatedClusterPort(environment: environment, store: store),
+            environment: environment,
             eventLog: EventLog { cluster.onEvent(life.index, $0) },
             clock: clock
         )

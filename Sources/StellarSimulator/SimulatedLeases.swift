@@ -13,17 +13,9 @@ struct SimulatedLeases: LeasePort {
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
         cluster.note(claims, by: life.index)
         let own = cluster.node(life.index).id
-        let others = cluster.views(of: life.index).filter(\.isReachable).map(\.id)
-        return await withTaskGroup(of: (String, [ContainerID: String]?).self) { group in
-            for name in others {
-                group.addTask {
-                    let refused = try? await cluster.call(cluster.index(of: name), from: life, limit: .seconds(1)) {
-                        await $0.reconciler.grant(claims, to: own, sent: sent)
-                    }
-                    return (name, refused)
-                }
-            }
-            return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+        let environment = SimulatedEnvironment(life: life, cluster: cluster)
+        return await environment.call(environment.nodes().filter(\.isReachable), limit: .seconds(1)) { _, daemon in
+            await daemon.reconciler.grant(claims, to: own, sent: sent)
         }
     }
 }
@@ -69,19 +61,4 @@ extension ClusterSimulation {
 
     /// Nanoseconds that a daemon has after an outage to notice that it lost a lease and to stop the replica.
     private static let outageLimit: Int64 = 45_000_000_000
-}
-
-/// A simulated node has no proxy to drain, and its disk never fills up.
-struct SimulatedClusterPort: ClusterPort {
-    let life: SimulatedLife
-    let cluster: ClusterSimulation
-    let store: any StorePort
-
-    func awaitsOthers() -> Bool {
-        let isAlone = !cluster.views(of: life.index).contains { !$0.isSelf && $0.status == .alive }
-        return isAlone || !store.hasSynced
-    }
-
-    func drain(_ id: ContainerID, replica: Replica) {}
-    func announce(isUnfit: Bool) {}
 }

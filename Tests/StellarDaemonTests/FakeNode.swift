@@ -33,7 +33,11 @@ struct FakeNode: Sendable {
             node,
             on: host,
             database: database,
-            peers: FakePeers(remote: { _ in NoNode() }, members: { NodeView.all([], own: node) }, isWaiting: awaitsOthers),
+            peers: FakePeers(
+                remote: { _ in NoNode() },
+                members: { NodeView.all([], own: node) },
+                isWaiting: awaitsOthers
+            ),
             recordsWait: recordsWait
         )
         return try await withThrowingTaskGroup(of: Void.self) { group in

@@ -19,6 +19,7 @@ final class FakeNodes: Sendable {
         var name: String
         var host: SimulatedHost
         var database: Database
+        var peers: FakePeers
         var daemon: SimulatedDaemon
 
         var store: ReplicatedStore { daemon.store }
@@ -140,17 +141,18 @@ final class FakeNodes: Sendable {
     }
 
     private func member(_ name: String, _ host: SimulatedHost, _ database: Database) async throws -> Member {
+        let peers = FakePeers(
+            remote: { [unowned self] view in Remote(nodes: self, name: view.id) },
+            members: { [weak self] in self?.views(of: name) ?? [] },
+            isWaiting: { false }
+        )
         let daemon = try await SimulatedDaemon(
             Node(id: name, address: "\(name):9000", labels: state.withLock { $0.labels[name] ?? [:] }),
             on: host,
             database: database,
-            peers: FakePeers(
-                remote: { [unowned self] view in Remote(nodes: self, name: view.id) },
-                members: { [weak self] in self?.views(of: name) ?? [] },
-                isWaiting: { false }
-            )
+            peers: peers
         )
-        return Member(name: name, host: host, database: database, daemon: daemon)
+        return Member(name: name, host: host, database: database, peers: peers, daemon: daemon)
     }
 
     private func views(of own: String) -> [NodeView] {
@@ -216,7 +218,7 @@ final class FakeNodes: Sendable {
     }
 
     private func reportNodeChange() {
-        for member in state.withLock({ $0.members.values }) { member.daemon.nodeChanges.continuation.yield() }
+        for member in state.withLock({ $0.members.values }) { member.peers.changes.continuation.yield() }
     }
 
     /// The running containers of each node.

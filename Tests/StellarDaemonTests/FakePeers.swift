@@ -45,7 +45,7 @@ extension SimulatedDaemon {
             database: database,
             store: try await ReplicatedStore.alone(database, node: node.id),
             subnet: try IPv4Subnet.parse("172.16.0.0/22"),
-            leases: Leases(own: node.id, book: LeaseTable { _ in }, others: peers, nodes: { [] }, logger: Self.silent),
+            leases: Leases(own: node.id, table: LeaseTable { _ in }, others: peers, nodes: { [] }, logger: Self.silent),
             cluster: peers,
             environment: peers,
             eventLog: EventLog { _ in },

@@ -144,7 +144,9 @@ struct ReconcilerFaultTests {
                     // They were not touched, and keep their addresses.
                     for id in ["demo.job.0", "demo.web.0"] {
                         #expect(node.host.pid(id) == before.containers[id]?.pid)
-                        #expect(await daemon.addresses.address(of: id, node: FakeNode.id) == before.addresses[id])
+                        #expect(
+                            await daemon.addresses.address(of: id, node: FakeNode.id) == (before.attached[id] ?? nil)
+                        )
                     }
                     #expect(node.host.state.withLock { $0.stopped } == ["old.web.0"])
                 }

@@ -1,71 +1,123 @@
-import StellarAPI
-import StellarCore
-import StellarNet
-import StellarState
-import StellarSystem
+package import StellarAPI
+package import StellarCore
+package import StellarNet
+package import StellarState
+package import StellarSystem
 import SwiftProtobuf
 
-/// Takes a replica out of the names, proxies and published ports of all nodes, before it stops.
-struct ReplicaDrain: Sendable {
+/// The other nodes and this node's proxy, as ``ReplicaDrain`` needs them.
+package protocol DrainEnvironment: Sendable {
+    /// All nodes that gossip knows.
+    func nodes() async -> [NodeView]
+    /// The ids of the given nodes that respond to a small request within `limit`.
+    func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String>
+    /// Sends a request to the given nodes in parallel, and waits up to `limit` for them. Failures are ignored.
+    func send(_ request: PeerNodeDrainRequest, to nodes: [NodeView], limit: Duration) async
+    /// Updates this node's published ports, then waits up to `timeout` for its proxy's requests to `targets`.
+    func finishRequests(to targets: Set<ProxyTarget>, within timeout: Duration) async
+}
+
+/// Removes a replica from DNS, the proxies and the published ports of all nodes before it stops.
+package struct ReplicaDrain: Sendable {
+    private let node: String
+    private let cache: LiveAppCache
+    private let directory: ServiceDirectory
+    private let environment: any DrainEnvironment
+    private let clock: HostClock
+
+    /// Added to the drain timeout to give another node time to respond.
+    private static let margin = Duration.seconds(1)
+    /// The longest that an unresponsive node can delay a drain.
+    private static let responseLimit = Duration.seconds(3)
+    /// A node last seen within this time may be back before gossip reports it, and its proxy has kept running.
+    private static let recently = Duration.seconds(60)
+    /// The timeout for probing such a node. If only its daemon is down, it refuses the connection immediately.
+    private static let quickLimit = Duration.milliseconds(500)
+    /// Time for a client that has just resolved the service's name to connect and get its response.
+    private static let nameGrace = Duration.milliseconds(250)
+
+    package init(
+        node: String,
+        cache: LiveAppCache,
+        directory: ServiceDirectory,
+        environment: any DrainEnvironment,
+        clock: HostClock
+    ) {
+        self.node = node
+        self.cache = cache
+        self.directory = directory
+        self.environment = environment
+        self.clock = clock
+    }
+
+    /// Drains one of this node's replicas.
+    ///
+    /// Returns when no node routes to the replica and the proxies' requests to it have finished, or after the timeout.
+    package func drain(_ id: ContainerID, replica: Replica) async {
+        let served = replica.endpoints.filter { $0.protocol == Endpoint.Kind.http.rawValue }.map(\.port)
+        let targets = Set(served.map { ProxyTarget(address: replica.address, port: $0) })
+        let request = PeerNodeDrainRequest.with { message in
+            message.node = node
+            message.slot = id.description
+            message.pid = replica.pid
+            message.timeoutMilliseconds = UInt32(replica.drainTimeout / .milliseconds(1))
+            message.addresses = targets.sorted().map(\.description)
+        }
+        let peers = await respondingPeers()
+        async let sent: Void = environment.send(request, to: peers, limit: replica.drainTimeout + Self.margin)
+        await environment.finishRequests(to: targets, within: replica.drainTimeout)
+        await sent
+        // If the whole service is being removed, the client's next request fails anyway.
+        if targets.isEmpty, cache.current.apps[id.app]?.nodes(of: id.service).isEmpty == false {
+            try? await clock.sleep(for: min(Self.nameGrace, replica.drainTimeout))
+        }
+    }
+
+    /// The other nodes that respond now, including those that gossip still considers down.
+    private func respondingPeers() async -> [NodeView] {
+        let all = await environment.nodes()
+        let doubtful = all.filter { !$0.isAvailable && !$0.address.isEmpty && $0.lastSeen < Self.recently }
+        let back = await environment.responding(doubtful, limit: Self.quickLimit)
+        let reachable = all.map { back.contains($0.id) ? $0.responding : $0 }.filter(\.isReachable)
+        let responding = await environment.responding(reachable, limit: Self.responseLimit)
+        return reachable.filter { responding.contains($0.id) }
+    }
+
+    /// Handles another node's request to drain one of its replicas.
+    package func handle(_ request: PeerNodeDrainRequest) async {
+        guard let id = ContainerID(request.slot) else { return }
+        let requested = request.hasTimeoutMilliseconds ? Duration.milliseconds(request.timeoutMilliseconds) : nil
+        let timeout = min(requested ?? Service.defaultDrainTimeout, Service.maximumDrainTimeout)
+        directory.setEnding(id, on: request.node, pid: request.pid, after: timeout, now: clock.now)
+        await environment.finishRequests(to: Set(request.addresses.compactMap { ProxyTarget($0) }), within: timeout)
+    }
+}
+
+/// The parts of the daemon that route traffic to replicas: the proxy and the published ports.
+struct NodeTraffic: DrainEnvironment {
     var cluster: ClusterOperations
     var cache: LiveAppCache
     var directory: ServiceDirectory
     var proxy: NodeProxy
     var ports: NodePorts
+    var clock: HostClock
 
-    /// What a node needs beyond the time that requests may take.
-    private static let margin = Duration.seconds(1)
-    /// One that does not respond at all delays a command for no longer.
-    private static let responseLimit = Duration.seconds(3)
-    /// A daemon that was away for less may be back before gossip says so, and its proxy went on all the time.
-    private static let recently = Duration.seconds(60)
-    /// Its port refuses at once where only the daemon is gone.
-    private static let quickLimit = Duration.milliseconds(500)
-
-    /// For a client that has just resolved the name of the service, to connect and have its response. Proxies wait as long.
-    private static let nameGrace = Duration.milliseconds(250)
-
-    /// Returns when no node leads anyone to the replica, and no proxy has requests of it under way, or after the limit.
-    func callAsFunction(_ id: ContainerID, _ replica: Replica) async {
-        let served = replica.endpoints.filter { $0.protocol == Endpoint.Kind.http.rawValue }.map(\.port)
-        let targets = Set(served.map { ProxyTarget(address: replica.address, port: $0) })
-        let request = PeerNodeDrainRequest.with { message in
-            (message.node, message.slot, message.pid) = (cluster.own.id, id.description, replica.pid)
-            message.timeoutMilliseconds = UInt32(replica.drainTimeout / .milliseconds(1))
-            message.addresses = targets.sorted().map(\.description)
-        }
-        var all = cluster
-        all.limit = replica.drainTimeout + Self.margin
-        let nodes = await nodes()
-        let there = await cluster.clients.responding(nodes.filter(\.isReachable), limit: Self.responseLimit)
-        _ = await all.everywhere(nodes.filter { $0.isSelf || there.contains($0.id) }) {
-            await ports.update()
-            await proxy.drained(targets, within: replica.drainTimeout)
-        } there: { node in
-            try await node.drain(request)
-        }
-        // Where the whole service ends, the next request fails anyway.
-        if targets.isEmpty, cache.current.apps[id.app]?.nodes(of: id.service).isEmpty == false {
-            try? await cluster.clock.sleep(for: min(Self.nameGrace, replica.drainTimeout))
-        }
+    var replicaDrain: ReplicaDrain {
+        ReplicaDrain(node: cluster.own.id, cache: cache, directory: directory, environment: self, clock: clock)
     }
 
-    /// All nodes, as they are now where that is not certain.
-    private func nodes() async -> [NodeView] {
-        let all = await cluster.nodes()
-        let doubtful = all.filter { !$0.isAvailable && !$0.address.isEmpty && $0.lastSeen < Self.recently }
-        guard !doubtful.isEmpty else { return all }
-        let back = await cluster.clients.responding(doubtful, limit: Self.quickLimit)
-        return all.map { back.contains($0.id) ? $0.responding : $0 }
+    func nodes() async -> [NodeView] { await cluster.nodes() }
+
+    func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String> {
+        await cluster.clients.responding(nodes, limit: limit)
     }
 
-    /// This node's share of what another node requests.
-    func here(_ request: PeerNodeDrainRequest) async {
-        guard let id = ContainerID(request.slot) else { return }
-        let requested = request.hasTimeoutMilliseconds ? Duration.milliseconds(request.timeoutMilliseconds) : nil
-        let timeout = min(requested ?? Service.defaultDrainTimeout, Service.maximumDrainTimeout)
-        directory.setEnding(id, on: request.node, pid: request.pid, after: timeout, now: cluster.clock.now)
+    func send(_ request: PeerNodeDrainRequest, to nodes: [NodeView], limit: Duration) async {
+        _ = await cluster.clients.call(nodes, limit: limit) { try await $0.peerNode.drain(request) }
+    }
+
+    func finishRequests(to targets: Set<ProxyTarget>, within timeout: Duration) async {
         await ports.update()
-        await proxy.drained(Set(request.addresses.compactMap { ProxyTarget($0) }), within: timeout)
+        await proxy.drained(targets, within: timeout)
     }
 }

@@ -23,7 +23,7 @@ extension DaemonParts {
             store: store,
             directory: directory,
             gossip: gossip,
-            cache: drain.cache,
+            cache: traffic.cache,
             setUnreachable: { [network] in await network.network.setUnreachable($0) },
             probe: HostPresence.probe
         )
@@ -48,8 +48,8 @@ extension DaemonParts {
             ),
             VolumeKeeper(volumes: runtime.volumes, reconciler: runtime.reconciler), RecordService(directory: directory),
             NetworkKeeper(network: network.nodeNetwork),
-            ProxyKeeper(proxy: drain.proxy), MessageService(bus: bus, cluster: operations),
-            PortKeeper(ports: drain.ports), runtime.guards, MemoryService(),
+            ProxyKeeper(proxy: traffic.proxy), MessageService(bus: bus, cluster: operations),
+            PortKeeper(ports: traffic.ports), runtime.guards, MemoryService(),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),
             StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust), api,
         ]

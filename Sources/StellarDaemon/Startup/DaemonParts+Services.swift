@@ -29,7 +29,7 @@ extension DaemonParts {
                 others: [NodeScheduleMethod(apps: apps).method]
             ).service,
             AccessService(parts: control.access, cluster: operations, securing: control.securing).service,
-            NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: drain.ports).service,
+            NetworkService(addresses: disk.addresses, network: network.nodeNetwork, ports: traffic.ports).service,
             NameserverService(
                 directory: disk.directory,
                 nameserver: network.nameserver,
@@ -42,7 +42,7 @@ extension DaemonParts {
         ]
     }
 
-    private var proxyService: ProxyService { ProxyService(proxy: drain.proxy, cluster: operations) }
+    private var proxyService: ProxyService { ProxyService(proxy: traffic.proxy, cluster: operations) }
 
     /// Apps, and what people do inside of their replicas.
     private var appServices: [RPCService] {
@@ -77,7 +77,7 @@ extension DaemonParts {
                 cluster: operations,
                 health: health,
                 runtime: runtime.runtime,
-                drain: drain.here,
+                drain: traffic.replicaDrain.handle,
                 holder: network.portHolder,
                 lease: { await reconciler.grant($0, to: $1, sent: $2) },
                 meter: meter,

@@ -14,8 +14,7 @@ struct DaemonParts: Sendable {
     var runtime: RuntimeArea
     /// What all nodes are and say.
     var operations: ClusterOperations
-    /// What leads requests to replicas on this node: the proxy and published ports.
-    var drain: ReplicaDrain
+    var traffic: NodeTraffic
     var storeClients: StoreClients
     var control: AccessControl
     var bus = MessageBus()
@@ -28,21 +27,16 @@ struct DaemonParts: Sendable {
         let network = try await NetworkArea.make(context, disk, gossip: cluster.gossip)
         let operations = try cluster.operations(context, disk.store)
         let cache = LiveAppCache(store: disk.store, clock: context.clock, logger: context.logger("apps"))
-        let drain = ReplicaDrain(
+        let traffic = NodeTraffic(
             cluster: operations,
             cache: cache,
             directory: disk.directory,
             proxy: proxy(context, disk, cache, operations),
-            ports: ports(context, disk, network, cache)
+            ports: ports(context, disk, network, cache),
+            clock: context.clock
         )
-        let runtime = RuntimeArea.make(
-            context,
-            disk,
-            network,
-            gossip: cluster.gossip,
-            drain: drain,
-            leases: try cluster.leases(context, disk, operations)
-        )
+        let leases = try cluster.leases(context, disk, operations)
+        let runtime = RuntimeArea.make(context, disk, network, gossip: cluster.gossip, traffic: traffic, leases: leases)
         let storeClients = try ClusterArea.storeClients(context, operations)
         disk.store.connect(storeClients)
         return DaemonParts(
@@ -52,7 +46,7 @@ struct DaemonParts: Sendable {
             network: network,
             runtime: runtime,
             operations: operations,
-            drain: drain,
+            traffic: traffic,
             storeClients: storeClients,
             control: AccessControl(
                 context,

@@ -20,10 +20,10 @@ struct RuntimeArea: Sendable {
         _ disk: StoreArea,
         _ network: NetworkArea,
         gossip: NodeGossip,
-        drain: ReplicaDrain,
+        traffic: NodeTraffic,
         leases: Leases
     ) -> RuntimeArea {
-        let (configuration, cache) = (context.configuration, drain.cache)
+        let (configuration, cache) = (context.configuration, traffic.cache)
         let runtime = ContainerRuntime(
             address: configuration.containerdAddress,
             namespace: configuration.namespace,
@@ -43,13 +43,13 @@ struct RuntimeArea: Sendable {
         let port = port(configuration, runtime, volumes)
         let guards = ContainerGuards(context, disk, network.network, cache)
         let runner = runner(configuration, port, network, guards)
-        let controlPlane = controlPlane(context, disk, network, runner, gossip: gossip, drain: drain, leases: leases)
-        let reconciler = controlPlane.agent
+        let plane = controlPlane(context, disk, network, runner, gossip: gossip, traffic: traffic, leases: leases)
+        let reconciler = plane.agent
         context.problems.register(.node) { [LogProgram.problem].compactMap { $0 } }
         context.problems.register(.node) {
             await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
         }
-        return RuntimeArea(runtime: runtime, port: port, controlPlane: controlPlane, volumes: volumes, guards: guards)
+        return RuntimeArea(runtime: runtime, port: port, controlPlane: plane, volumes: volumes, guards: guards)
     }
 
     private static func runner(
@@ -95,22 +95,22 @@ struct RuntimeArea: Sendable {
         _ network: NetworkArea,
         _ runner: SlotRunner,
         gossip: NodeGossip,
-        drain: ReplicaDrain,
+        traffic: NodeTraffic,
         leases: Leases
     ) -> ControlPlane {
         ControlPlane(
             node: context.node,
             database: disk.database,
-            cache: drain.cache,
+            cache: traffic.cache,
             addresses: disk.addresses,
             directory: disk.directory,
             runner: runner,
             leases: leases,
-            cluster: AgentCluster(gossip: gossip, store: disk.store, replicaDrain: drain),
+            cluster: AgentCluster(gossip: gossip, store: disk.store, replicaDrain: traffic.replicaDrain),
             environment: ClusterEnvironment(
-                cluster: drain.cluster,
+                cluster: traffic.cluster,
                 network: network.nodeNetwork,
-                proxy: drain.proxy,
+                proxy: traffic.proxy,
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),
@@ -132,6 +132,6 @@ private struct AgentCluster: ClusterPort {
         return isAlone || !store.hasSynced
     }
 
-    func drain(_ id: ContainerID, replica: Replica) async { await replicaDrain(id, replica) }
+    func drain(_ id: ContainerID, replica: Replica) async { await replicaDrain.drain(id, replica: replica) }
     func announce(isUnfit: Bool) async { await gossip.announce(isUnfit: isUnfit) }
 }

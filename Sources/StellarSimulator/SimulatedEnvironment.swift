@@ -1,0 +1,116 @@
+import StellarAPI
+import StellarAgent
+import StellarCore
+import StellarDaemon
+import StellarNet
+import StellarOrchestrator
+import StellarState
+import StellarStore
+import StellarSystem
+
+/// The cluster as one simulated daemon sees it.
+struct SimulatedEnvironment: Sendable {
+    let life: SimulatedLife
+    let cluster: ClusterSimulation
+
+    func nodes() -> [NodeView] { cluster.views(of: life.index) }
+
+    /// Calls the nodes in parallel, and returns the results of those that respond within `limit`, by node id.
+    ///
+    /// `body` receives the environment and the daemon of the called node. A call to this node is direct.
+    func call<Value: Sendable>(
+        _ nodes: [NodeView],
+        limit: Duration,
+        _ body: @escaping @Sendable (SimulatedEnvironment, SimulatedDaemon) async -> Value
+    ) async -> [String: Value] {
+        await withTaskGroup(of: (String, Value?).self) { group in
+            for node in nodes {
+                group.addTask {
+                    if node.isSelf, let daemon = life.daemon { return (node.id, await body(self, daemon)) }
+                    let index = cluster.index(of: node.id)
+                    let result = try? await cluster.call(index, from: life, limit: limit) { daemon in
+                        guard let peer = cluster.lives[index] else { throw CancellationError() }
+                        return await body(SimulatedEnvironment(life: peer, cluster: cluster), daemon)
+                    }
+                    return (node.id, result)
+                }
+            }
+            return await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
+        }
+    }
+}
+
+extension SimulatedEnvironment: OrchestratorEnvironment {
+    var proxyPorts: [UInt16] { [80, 443] }
+
+    func nodeChanges() -> any AsyncSequence & Sendable { life.nodeChanges.stream }
+
+    func agent(of node: NodeView) -> any AppNode {
+        SimulatedRemoteNode(life: life, index: cluster.index(of: node.id), cluster: cluster)
+    }
+
+    /// A simulated node never loses its own link. Partitions happen elsewhere in the network.
+    func isCutOff() -> Bool { false }
+
+    /// Accepts all settings, because only Caddy can validate its configuration.
+    func checkProxySettings(of app: App) {}
+
+    func firstConflict(with ports: [PublishedPort], on names: Set<String>?) async -> PortConflict? {
+        let nodes = nodes().filter { $0.isAvailable && names?.contains($0.id) ?? true }
+        let conflicts = await call(nodes, limit: PeerTimeout.quick) { peer, _ in peer.conflicts(with: ports) }
+        return nodes.flatMap { conflicts[$0.id] ?? [] }.first
+    }
+
+    private func conflicts(with ports: [PublishedPort]) -> [PortConflict] {
+        let listeners = cluster.hosts[life.index].listeners
+        return ports.compactMap { port in
+            guard let process = port.ports.compactMap({ listeners[$0] }).first else { return nil }
+            return PortConflict(node: cluster.node(life.index).id, port: port.description, process: process)
+        }
+    }
+}
+
+extension SimulatedEnvironment: DrainEnvironment {
+    fileprivate func replicaDrain(of daemon: SimulatedDaemon) -> ReplicaDrain {
+        ReplicaDrain(
+            node: cluster.node(life.index).id,
+            cache: daemon.apps.context.cache,
+            directory: daemon.directory,
+            environment: self,
+            clock: cluster.clock(of: life)
+        )
+    }
+
+    func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String> {
+        Set(await call(nodes, limit: limit) { _, _ in true }.keys)
+    }
+
+    func send(_ request: PeerNodeDrainRequest, to nodes: [NodeView], limit: Duration) async {
+        _ = await call(nodes, limit: limit) { peer, daemon in await peer.replicaDrain(of: daemon).handle(request) }
+    }
+
+    /// There is no proxy, so the host says how long its requests take.
+    func finishRequests(to targets: Set<ProxyTarget>, within timeout: Duration) async {
+        guard !targets.isEmpty else { return }
+        try? await cluster.clock(of: life).sleep(for: min(cluster.hosts[life.index].requestDuration, timeout))
+    }
+}
+
+/// Connects the agent of a simulated daemon to the cluster.
+struct SimulatedClusterPort: ClusterPort {
+    let environment: SimulatedEnvironment
+    let store: any StorePort
+
+    func awaitsOthers() -> Bool {
+        let isAlone = !environment.nodes().contains { !$0.isSelf && $0.status == .alive }
+        return isAlone || !store.hasSynced
+    }
+
+    func drain(_ id: ContainerID, replica: Replica) async {
+        guard let daemon = environment.life.daemon else { return }
+        await environment.replicaDrain(of: daemon).drain(id, replica: replica)
+    }
+
+    /// A simulated disk never fills up.
+    func announce(isUnfit: Bool) {}
+}
