@@ -64,6 +64,7 @@ bench:
 sim:
 	@scripts/gossip-sim.sh run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(NODES),--nodes $(NODES))
 	@scripts/daemon-sim.sh $(SEEDS)
+	@scripts/daemon-sim.sh "$(SEEDS)" --volumes
 
 sim-report:
 	@scripts/gossip-sim.sh report Docs/Gossip

@@ -41,13 +41,15 @@ for node in 0 1; do
     printf '%-44s %6s us\n' "a line in logs -f, $([ $node = 0 ] && echo same || echo other) node" "$(median $(lines $node))"
 done
 
-volume=$work/lab/0/data/volumes/bench.main.0.data
+volume=$work/lab/0/data/volumes/bench.data/data
 dd if=/dev/urandom of="$volume/file" bs=1M count="$megabytes" status=none
 ours="" floor=""
 for ((i = 0; i < rounds; i++)); do
     start=$(us)
     on 1 --quiet volumes copy bench --to node-1 > /dev/null
     ours+=" $(($(us) - start))"
+    # Otherwise the next round would send only the differences.
+    quietly on 1 volumes delete bench.data --node node-1
     rm -rf "$work/copy" && mkdir "$work/copy"
     start=$(us)
     in_host 1 bash -c "python3 -c 'import shutil, socket, sys

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# daemon-sim.sh [SEEDS [--rollouts]]: builds the release and simulates a cluster of whole daemons for each seed, on all processors.
+# daemon-sim.sh [SEEDS [--rollouts|--volumes]]: builds the release and simulates a cluster of whole daemons for each seed, on all processors.
 #
 # SEEDS are numbers and ranges: 7,9,100-200. Without them it takes 64 new ones. With --rollouts each seed has 20 short schedules of
-# rollouts, splits and kills.
+# rollouts, splits and kills. With --volumes it has 20 of volume commands, partitions, crashes and lost disks.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

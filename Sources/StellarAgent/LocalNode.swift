@@ -1,8 +1,8 @@
 package import StellarCore
 package import StellarState
-import StellarStore
+package import StellarStore
 
-/// This node's agent, as the orchestrator of any node calls it.
+/// The interface through which an orchestrator, on this or another node, calls this node's agent.
 package struct LocalNode: LocalAppNode {
     package let reconciler: Reconciler
 
@@ -37,8 +37,14 @@ package struct LocalNode: LocalAppNode {
         do {
             try await reconciler.prepare(images, progress)
             var outcome = AppOutcome()
-            for image in images.map(\.service.image) where try await reconciler.runner.runtime.declaresVolumes(image) {
-                outcome.imagesWithVolumes.insert(image)
+            for slot in images {
+                let paths = try await reconciler.runner.runtime.declaredVolumes(slot.service.image)
+                guard paths.count <= Volume.maximumPerImage else {
+                    let reason =
+                        "image \(slot.service.image) declares \(paths.count) volumes; the limit is \(Volume.maximumPerImage)"
+                    throw SlotFailure(id: slot.id, code: .failedPrecondition, reason: reason)
+                }
+                outcome.imageVolumes[slot.service.image] = paths
             }
             return outcome
         } catch let failure as SlotFailure {
@@ -46,7 +52,7 @@ package struct LocalNode: LocalAppNode {
         }
     }
 
-    /// The work continues if the caller disconnects.
+    /// Stores an app's records and updates this node's replicas to match. The update continues even if the caller disconnects.
     package func apply(
         _ records: AppRecords,
         _ occasion: Occasion,
@@ -75,7 +81,8 @@ package struct LocalNode: LocalAppNode {
             throw Cause(.failedPrecondition, "cannot decode the record of \(name): \(reason)")
         }
         var outcome = AppOutcome()
-        // Failures of another revision or batch would mislead the caller. Extra placement records do not matter.
+        // Reconcile and report only if this node's version of the app is the revision and rollout batch that the caller sent.
+        // Failures of any other version would mislead the caller. Differences in placement records are ignored.
         if let version = cache.current.versions[name], version.command == sent.command, version.status == sent.status {
             outcome.failures = await reconciler.reconcile(name, occasion, progress)
             outcome.statuses = try await reconciler.currentStatus(of: [name])
@@ -90,6 +97,13 @@ package struct LocalNode: LocalAppNode {
             let failures = await reconciler.restart(ids, progress)
             return AppOutcome(failures: failures, statuses: try await reconciler.currentStatus(of: Set(ids.map(\.app))))
         }
+    }
+
+    package func perform(
+        _ request: VolumeRequest,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> [StoreEntry] {
+        try await reconciler.perform(request, progress)
     }
 
     package func waitForInitialSync() async { await reconciler.receiveRecords() }

@@ -3,7 +3,7 @@ package import StellarCore
 package import StellarState
 import StellarStorage
 
-/// The operations that commands run on this node.
+/// The operations that user commands, such as deploy and restart, perform on this node's replicas.
 extension Reconciler {
     package typealias Progress = SlotWatchers.Progress
 
@@ -19,7 +19,8 @@ extension Reconciler {
         let ids = machines.keys.filter { $0.app == name }
         let waiting = replicasSharingDirectories(ids)
         for id in waiting { machines[id]?.waitsForOthers += 1 }
-        // The slot's state machine may have been replaced meanwhile.
+        // Undo the increments on return. Check for zero, because a replica's state machine may have been recreated, with a
+        // fresh counter, while this function was suspended.
         defer { for id in waiting where machines[id]?.waitsForOthers ?? 0 > 0 { machines[id]?.waitsForOthers -= 1 } }
         let request = { (machine: inout SlotMachine, token: SlotMachine.Token) in
             machine.desired == nil ? machine.requestRemoval(token) : machine.request(occasion, token)
@@ -28,8 +29,8 @@ extension Reconciler {
         return waiting.isEmpty ? failures : failures + (await self.request(Array(waiting), progress, request))
     }
 
-    /// The replicas that must wait because they share host directories with replicas that are being removed. Otherwise,
-    /// renaming a database service would leave two processes writing to the same files.
+    /// Returns the replicas among `ids` that must not start yet, because they share host directories with replicas that are
+    /// being removed. Otherwise, renaming a database service would leave two processes writing to the same files.
     private func replicasSharingDirectories(_ ids: [ContainerID]) -> Set<ContainerID> {
         let leaving = ids.compactMap { machines[$0]?.desired == nil ? machines[$0]?.former : nil }
         guard !leaving.isEmpty else { return [] }
@@ -74,8 +75,8 @@ extension Reconciler {
         return failures
     }
 
-    /// Journals all new replicas of an app and allocates their addresses in one transaction. This only saves disk
-    /// writes: if it fails, each replica retries on its own and reports its own error.
+    /// Journals all new replicas of an app and allocates their IP addresses in one transaction, to save disk writes. If the
+    /// transaction fails, each replica repeats both steps when it starts, and reports its own error.
     private func journalNewReplicas(_ name: String) async {
         let new = machines.values.filter { $0.id.app == name && $0.isNew }.compactMap(\.desired?.slot)
         guard new.count > 1 else { return }
@@ -99,7 +100,8 @@ extension Reconciler {
         try await withThrowingTaskGroup { group in
             for slot in images {
                 group.addTask {
-                    // An error here is this node's fault, not the image's, so it is not wrapped in a SlotFailure.
+                    // If the local image lookup throws, this node is at fault and not the image, so the error is not wrapped in
+                    // a SlotFailure.
                     if try await runner.hasImage(slot.service) { return }
                     do {
                         try await runner.ensureImage(slot.service) { step in

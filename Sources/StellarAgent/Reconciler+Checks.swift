@@ -11,10 +11,11 @@ package struct PlannedCheck: Sendable {
     package var address: IPv4Address?
 }
 
-/// Runs health checks. Checks due at about the same time are batched, because waking the daemon costs more than a
-/// check.
+/// Runs the replicas' health checks. Checks that are due at about the same time run together, because waking the daemon uses
+/// more CPU than running a check.
 extension Reconciler {
-    /// Check times are rounded to this step, which is also the shortest interval that an app file allows.
+    /// Health check times are rounded to a multiple of this duration, so that checks run in batches. It equals the shortest
+    /// check interval that an app file allows.
     private static let checkTick = Duration.milliseconds(100)
 
     package func plan(_ check: PlannedCheck, at wanted: ContinuousClock.Instant) {

@@ -26,7 +26,9 @@ extension Reconciler {
         }
     }
 
-    /// - Returns: The next step to execute, if any.
+    /// Delivers an event to a replica's state machine, reports any status change, and executes the effects that are not steps.
+    ///
+    /// - Returns: The asynchronous step that the caller must execute next, if any.
     private func advance(_ id: ContainerID, _ event: (inout SlotMachine) -> [SlotEffect]) -> PendingStep? {
         ensureMachine(id)
         let before = machines[id]?.status
@@ -93,7 +95,8 @@ extension Reconciler {
         case .processEnded(let reason, .leave(let why)):
             logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "no: \(why)"])
         case .processEnded(let reason, .restart(let moment)):
-            // Round up, because some time has passed since the delay was set: 15.9998 s should read as 16 s.
+            // Round the restart delay up for the log, because some time has passed since it was set: 15.9998 s should read as
+            // 16 s.
             let tenths = (max(moment - clock.now, .zero) / .milliseconds(100)).rounded(.up)
             let delay = GoDuration.format(.milliseconds(100) * Int(tenths))
             logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "in \(delay)"])
@@ -160,6 +163,12 @@ extension Reconciler {
     private func observe(_ slot: Slot, isBegun: Bool) async throws -> SlotObservation {
         let container = try await runner.runtime.container(slot.id)
         try await claim(slot, isRunning: container?.task?.isAlive == true)
+        // Check that the replica's volumes are available now, before a later step removes its old container. Skip the check if
+        // the container is up to date and is running or has stopped permanently, because it will not be started.
+        let isSettled = container?.task?.isAlive == true || machines[slot.id]?.status.isOver == true
+        if !isSettled || container?.specification != SpecificationHash(of: slot.service) {
+            try await withVolumes(of: slot) {}
+        }
         if let old = container?.labels, old.dictionary != slot.service.labels.dictionary,
             container?.specification == SpecificationHash(of: slot.service)
         {
@@ -182,7 +191,8 @@ extension Reconciler {
             if case .known(let health) = status.health { observation.health = health }
         }
         if container?.task?.isAlive == true { observation.check = await runner.healthCheck(slot.service) }
-        // Starting the process is the last step, so the network only needs checking if a crash interrupted the start.
+        // `isAttached` is only used to decide whether an interrupted create had completed. So the network namespace is
+        // inspected only if the journal has an unfinished create and the process is alive.
         observation.isAttached = isBegun && container?.task?.isAlive == true
         guard slot.service.network else {
             try await releaseUnusedAddress(slot.id, hasContainer: container != nil)
@@ -195,8 +205,9 @@ extension Reconciler {
 
     /// Releases an address left over from a revision of the service that had a network.
     ///
-    /// - Parameter hasContainer: If true, the container may still use the address, so an attached namespace is kept. If
-    ///   false, the namespace is left over from an interrupted removal and must not be reused.
+    /// - Parameter hasContainer: Whether the replica's container exists. If so, and its network namespace is connected, the
+    ///   address is still in use and is kept. If not, any connected namespace is left from an interrupted removal and is
+    ///   deleted.
     private func releaseUnusedAddress(_ id: ContainerID, hasContainer: Bool) async throws {
         guard await addresses.address(of: id.description, node: node.id) != nil else { return }
         if try await runner.network.address(id.description) != nil {
@@ -227,12 +238,13 @@ extension Reconciler {
             try await releaseUnusedAddress(id, hasContainer: !isNew)
         }
         do {
-            // Look up the health check concurrently with the start, which takes longer.
+            // Look up the health check configuration while the container starts, so that the lookup adds no delay.
             async let check = runner.healthCheck(slot.service)
-            var running =
+            var running = try await withVolumes(of: slot) { [address] in
                 isNew
-                ? try await runner.bringUp(slot, address, report: report, permit: permit)
-                : try await runner.restart(slot, address, report: report, permit: permit)
+                    ? try await runner.bringUp(slot, address, report: report, permit: permit)
+                    : try await runner.restart(slot, address, report: report, permit: permit)
+            }
             running.check = await check
             return .started(running)
         } catch let failure as SlotFailure where failure.hasRun {

@@ -8,7 +8,7 @@ extension Reconciler {
     package func report(_ id: ContainerID, _ before: SlotStatus, _ after: SlotStatus) {
         if after.state != before.state, let words = words(after) {
             events.add("\(id)", words)
-            // Exits and failed starts are logged elsewhere, with more detail.
+            // Log only these three states. Process exits and failed starts are logged in more detail through `SlotLog`.
             if [.running, .pulling, .deleting].contains(after.state) {
                 logger.info("replica changed", metadata: ["slot": "\(id)", "state": "\(after.state.rawValue)"])
             }

@@ -4,7 +4,7 @@ import StellarState
 import StellarStorage
 import StellarStore
 
-/// Follows the desired state of apps. The agent never writes it.
+/// Applies changes in the apps' desired state to this node. The agent only reads the desired state; the orchestrator writes it.
 extension Reconciler {
     /// Tells the state machines which operations are in the journal.
     func journaled(_ operations: [ContainerID: SlotOperation]) {
@@ -17,15 +17,18 @@ extension Reconciler {
     /// Passes an app's desired state to this node's state machines, without changing the host.
     package func apply(_ name: String) {
         let cache = cache.current
-        // Leave the replicas as they are until a record arrives that this release can decode.
+        // If the app's record cannot be decoded (a newer Stellar release may have written it), leave the app's replicas
+        // unchanged.
         guard cache.undecodable[name] == nil else { return }
         guard applied[name] != cache.versions[name] || cache.apps[name] == nil else { return }
-        // Forget the version of a missing app, because another node may restore that same version.
+        // Remember the applied version, to skip repeated work. Forget it if the app is gone, so that the app is applied again
+        // if another node restores that same version.
         applied[name] = cache.apps[name] == nil ? nil : cache.versions[name]
         directory.setServices(cache.apps[name]?.services.map(\.name) ?? [], of: name)
         let slots = cache.apps[name]?.slots(on: node.id) ?? []
         let gone = Set(known(of: name).map(\.id)).subtracting(slots.map(\.id))
-        // During a rollout, replicas of one service have different specs.
+        // Compute each spec's hash only once. The key is the whole spec and not the service name, because replicas of one
+        // service have different specs during a rollout.
         var hashes: [Service: SpecificationHash] = [:]
         for slot in slots {
             let hash = hashes[slot.service] ?? SpecificationHash(of: slot.service)
@@ -48,7 +51,8 @@ extension Reconciler {
         }
     }
 
-    /// Defers background reconciliation of an app while `body` runs, so that a command sees every step.
+    /// Defers background reconciliation of the app `name` while `body` runs. The command in `body` then starts the replicas
+    /// itself, and can report all progress to the user.
     package func holding<Result: Sendable>(
         _ name: String,
         _ body: @Sendable () async throws -> Result

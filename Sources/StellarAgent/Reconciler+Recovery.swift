@@ -19,13 +19,14 @@ extension Reconciler {
         let observed = try await runner.runtime.containers()
         try await readAddresses(of: observed)
         let (strays, present) = (try await strays(observed), Set(observed.map(\.id)))
-        // The local database may be new or outdated, so wait for the other nodes' records before removing anything.
+        // The strays (containers and other resources of no known replica) may belong to apps that this node has not heard of
+        // yet, because its database may be new or outdated. Remove them only after waiting for a sync with other nodes.
         if !strays.isEmpty, await awaitsOthers() {
             await sweep(keeping: strays.union(present))
             sweepOnceReceived(strays)
         } else {
             await sweep(keeping: strays.union(present))
-            // Remove them in the background, because a process can be slow to exit.
+            // Remove the leftover containers in the background, so that a process that is slow to exit does not delay startup.
             queue.submit { [weak self] in await self?.remove(strays) }
         }
         isRecovered = true
@@ -40,9 +41,10 @@ extension Reconciler {
         }
     }
 
-    /// Just after startup, waits briefly for the other nodes' records.
-    package nonisolated func receiveRecords() async {
-        let end = start + Self.commandLimit
+    /// Waits for the first sync with other nodes, so that the caller does not act on outdated records. Returns at the latest
+    /// `limit` after daemon startup.
+    package nonisolated func receiveRecords(within limit: Duration = commandLimit) async {
+        let end = start + limit
         while clock.now < end, await awaitsOthers() {
             guard (try? await clock.sleep(for: .milliseconds(20))) != nil else { return }
         }
@@ -75,10 +77,12 @@ extension Reconciler {
         }
     }
 
-    /// Reading an address can fail transiently. Retries are limited so that a permanent failure does not block startup.
+    /// How many times to try reading a container's IP address. A read can fail transiently, but a permanent failure must not
+    /// block startup.
     private static let addressTries = 10
 
-    /// Reserves the addresses that containers are already using, because the database may be new or outdated.
+    /// Reserves the IP addresses that existing containers use, so that none is allocated twice if this node's database is new
+    /// or outdated.
     package func readAddresses(of observed: [ObservedContainer]) async throws {
         var ids = Set(observed.map(\.id))
         ids.formUnion(try await runner.network.attachedIDs())
@@ -100,12 +104,13 @@ extension Reconciler {
         }
     }
 
-    /// Removes the leftovers that are still not assigned to this node. Failed removals are retried.
+    /// Removes the leftover containers in `strays`, except those that have been assigned to this node since they were found.
+    /// Failed removals are retried.
     private func remove(_ strays: Set<String>) async {
         let ids = strays.sorted()
         let slots = ids.compactMap { ContainerID($0) }.filter { machines[$0]?.desired == nil }
         for id in slots { logger.info("removing what belongs to no app", metadata: ["id": "\(id)"]) }
-        // Remove them concurrently, because each process may use its full grace period.
+        // Remove all leftover containers concurrently, because each process may take its full stop grace period to exit.
         async let foreign: Void = removeForeign(ids.filter { ContainerID($0) == nil })
         _ = await request(slots, { _ in }, { machine, token in machine.requestRemoval(token) })
         await foreign
@@ -140,7 +145,7 @@ extension Reconciler {
 
     /// Removes orphaned snapshots and leases from containerd. No container may be created while this runs.
     private func sweep(keeping strays: Set<String>) async {
-        // A failed sweep must not block startup.
+        // Only log errors: failing to remove orphaned snapshots must not block daemon startup.
         var swept: [String] = []
         do {
             swept += try await runner.runtime.sweep(keeping: strays.union(slots.map(\.id.description)))

@@ -19,18 +19,20 @@ extension Reconciler {
         }
     }
 
-    /// Publishes this node's hardware, and publishes it again if the node is forgotten while it is alive. Runs until cancelled.
+    /// Publishes this node's hardware capacity to the store, and publishes it again if the cluster removes the record of this
+    /// node while it is still running. Runs until cancelled.
     package nonisolated func keepReporting(_ capacity: NodeCapacity) async {
         let controller = Controller(failure: "cannot report this node's hardware", clock: clock, logger: logger)
         await controller.run(on: [store.changes(in: Tables.nodeInfo)]) {
-            // Do not correct other values: two nodes with the same name would overwrite each other forever.
+            // After one successful write, write again only if the cluster has forgotten this node. Rewriting whenever the
+            // stored capacity differs would make two nodes with the same name overwrite each other forever.
             guard !controller.lastRunSucceeded || store.isForgotten(node.id) else { return }
             try await store.update(node.id, in: Tables.nodeInfo, to: capacity)
         }
     }
 
-    /// Reports that this node cannot run containers, so that its replicas are rescheduled. It takes two failed resyncs
-    /// in a row, so a containerd restart does not trigger it.
+    /// Tells the cluster whether this node can run containers, so that its replicas are rescheduled if it cannot. A problem is
+    /// reported only after two failed resyncs in a row, so that a brief containerd restart moves no replicas.
     func reportTrouble() async {
         let isReported = store.contains(node.id, in: Tables.nodeTrouble)
         failedResyncs = problem == nil ? 0 : failedResyncs + 1
@@ -60,8 +62,8 @@ extension Reconciler {
         return present + written.filter { !present.contains($0) }
     }
 
-    /// At startup, registers the replicas that were last reported as running and whose processes still exist, so that
-    /// they get traffic before the first resync.
+    /// At daemon startup, registers in DNS the replicas whose last reported process is still alive, so that they get traffic
+    /// before containerd has been inspected.
     package nonisolated func announceKnown() {
         for row in store.rows(in: Tables.replicas, under: node.id) {
             guard let process = Int32(exactly: row.value.pid), process > 0,
@@ -79,8 +81,9 @@ extension Reconciler {
         var changes: [StoreChange] = []
         for (id, status) in statuses.sorted(by: { $0.key < $1.key }) {
             let before = reported.removeValue(forKey: id)
-            // After a daemon restart, keep the previous report until the replica has been observed.
-            if status.state == .waiting, before != nil { continue }
+            // Do not overwrite a stored status with a plain `waiting`. After a daemon restart, every replica is `waiting`
+            // until its container has been inspected, even if it is running.
+            if status.state == .waiting, status.reason.isEmpty, before != nil { continue }
             let desired = machines[id]?.desired
             let endpoints = desired?.slot.service.endpoints ?? []
             let value = ReplicaStatus(status, endpoints: endpoints, specification: desired?.specification)
@@ -92,7 +95,8 @@ extension Reconciler {
 }
 
 extension PreviousSlotStatus {
-    /// Caps the restart counts, because the report comes from the store, which other nodes can write.
+    /// The upper limit for restart counts read from the store. Other nodes can write to the store, so a huge value must not
+    /// cause an overflow here.
     private static let mostRestarts = 1_000_000_000
 
     /// - Parameters:
@@ -121,8 +125,8 @@ extension PreviousSlotStatus {
 }
 
 extension ReplicaStatus {
-    /// Whether the process started after this status was reported. Reports are delayed slightly, so a crash can lose
-    /// the last one.
+    /// Whether `process` was started after this status was reported. That can happen because status writes are delayed
+    /// slightly, so a daemon crash can lose the last write.
     func isOlder(than process: ObservedTask?) -> Bool {
         guard let process, [.known(.restarting), .known(.creating), .known(.starting)].contains(state) else {
             return false

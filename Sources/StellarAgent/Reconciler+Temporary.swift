@@ -2,7 +2,8 @@ import Logging
 package import StellarCore
 package import StellarState
 
-/// One-off containers that belong to no app. If the daemon crashes, they are removed at its next start.
+/// Temporary containers, such as those of `sctl run`, which are not replicas and have no state machine. If the daemon crashes,
+/// it removes them when it starts again.
 extension Reconciler {
     /// Pulls the container's image if necessary.
     ///

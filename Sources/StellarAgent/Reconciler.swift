@@ -11,15 +11,15 @@ package import StellarSystem
 /// executes. Deploys, exits, daemon crashes and reboots all take this path. Operations are journaled before they begin,
 /// so the next daemon can finish or undo them.
 package actor Reconciler {
-    /// How often to resync with containerd, in addition to following its events. The original Stellar used the same
-    /// period.
+    /// The interval between resyncs. A resync compares all containers in containerd with the desired state, in case an event
+    /// was missed.
     package static let period = Duration.seconds(15)
     /// How long to wait after startup for the other nodes' records before removing containers of unknown apps. Syncing
     /// normally takes a second or two.
     package static let recordsLimit = Duration.seconds(10)
 
-    /// How long a command waits for the other nodes' records after startup. Without them, it could bring back an app
-    /// that was deleted while this node was down. The limit is short because a user is waiting.
+    /// How long after daemon startup a command waits for the first sync with other nodes. Without that sync, the command could
+    /// bring back an app that was deleted while this node was down. The limit is short because a user is waiting.
     static let commandLimit = Duration.seconds(3)
 
     /// The number of output lines to report for a process that has exited.
@@ -41,6 +41,7 @@ package actor Reconciler {
     let watchers = SlotWatchers()
     /// The leases of replicas with `"availability": "once"`.
     package nonisolated let leases: Leases
+    package nonisolated let volumes: VolumeKeeper
     package nonisolated let events: EventLog
     /// Image pulls in progress. A pull is cancelled if its replica no longer needs the image.
     package nonisolated let pulls = CancellableTasks<ContainerID>()
@@ -56,10 +57,12 @@ package actor Reconciler {
     package var applied: [String: AppVersion] = [:]
     /// Apps whose latest version still has to be reconciled on this node.
     package var pending: Set<String> = []
-    /// The number of running commands per app. While there are any, they reconcile the app and report the result.
+    /// The number of user commands in progress for each app. Background reconciliation skips these apps, because each command
+    /// reconciles its app and reports the result to the user.
     package var commands: [String: Int] = [:]
     var isRecovered = false
-    /// The error of the last resync, if any.
+    /// Why the last resync found this node unable to run containers (a containerd error or a full disk); nil if it found no
+    /// problem.
     package private(set) var problem: String?
     /// The number of consecutive resyncs that found this node unable to run containers.
     var failedResyncs = 0
@@ -74,6 +77,7 @@ package actor Reconciler {
         cluster: any ClusterPort,
         recordsWait: Duration = Reconciler.recordsLimit,
         leases: Leases,
+        volumes: VolumeKeeper,
         events: EventLog,
         clock: HostClock = .system,
         logger: Logger
@@ -87,6 +91,7 @@ package actor Reconciler {
         self.recordsWait = recordsWait
         self.events = events
         self.leases = leases
+        self.volumes = volumes
         self.clock = clock
         self.runner = runner
         start = clock.now
@@ -142,6 +147,11 @@ package actor Reconciler {
                 for await names in changes { await self?.cacheChanged(names) }
             }
             group.addTask { await cache.run() }
+            group.addTask { [volumes] in
+                await volumes.run { [weak self] in
+                    try await self?.stopUsers(of: $0, because: "its volumes are no longer the primary")
+                }
+            }
             group.addTask { [leases] in await leases.run { [weak self] in await self?.leaseLost($0) } }
             group.addTask { [weak self] in
                 for await event in events { await self?.handle(event) }
@@ -166,14 +176,15 @@ package actor Reconciler {
     }
 
     private func resync() async {
-        // Publish the status again if needed: other nodes drop the records of a node that was offline for months.
+        // Trigger a status write, which restores any replica statuses missing from the store. Other nodes delete the records of
+        // a node that has been offline for months.
         statusSignal.yield()
         await runner.files.removeOldLogs()
         do {
             if isRecovered { reconcile(try await runner.runtime.containers()) } else { try await recover() }
             problem = await runner.files.shortage()
         } catch {
-            // Errors caused by shutdown are not problems.
+            // If the task was cancelled, the error comes from daemon shutdown. Do not report it as a problem with this node.
             guard !Task.isCancelled else { return }
             problem = "cannot list the containers: \(Cause(of: error).message)"
             logger.warning("cannot list the containers", metadata: ["error": "\(Cause(of: error).message)"])

@@ -21,7 +21,7 @@ package final class SlotWatchers: Sendable {
 
     private let state = Mutex(State())
 
-    /// Registers a request. Call ``outcome(of:_:)`` exactly once for the returned token.
+    /// Registers a caller that waits for a replica to start or be removed. Call ``outcome(of:_:)`` exactly once for the returned token.
     package func add(_ progress: @escaping Progress) -> Token {
         state.withLock { state in
             state.last += 1

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// Tracks which apps have an operation in progress. Operations on one app may overlap.
+/// Tracks which apps have an operation in progress. Several operations on the same app may run at the same time.
 final class ActiveApps: Sendable {
     private let counts = Mutex<[String: Int]>([:])
 

@@ -12,7 +12,7 @@ package struct AppError: DomainError {
 }
 
 extension AppError {
-    /// Converts any error.
+    /// Wraps any error as an `AppError`, with the status code and message that `Cause(of:)` gives it.
     init(of error: any Error) {
         let cause = Cause(of: error)
         self.init(cause.code, cause.message)
@@ -20,6 +20,8 @@ extension AppError {
 
     package static func notFound(_ name: String) -> AppError { AppError(.notFound, "application \(name) not found") }
 
+    /// The error for a command that was overridden by `write`, a newer command for the same app.
+    ///
     /// - Parameter summary: describes the newer command; nil if this node does not have it yet.
     static func superseded(_ app: String, by write: AppVersion.Write, summary: String?) -> AppError {
         AppError(

@@ -2,46 +2,55 @@ import StellarCore
 import StellarState
 import StellarStore
 
-/// Writes desired state, with one method for each of the ``AppRecords``.
+/// Writes an app's desired state to the store, with one method for each kind of record in ``AppRecords``.
 ///
-/// A write is durable when it returns. It takes the version that the new state was computed from, and returns nil without
-/// writing if this node has received another change since.
+/// A write is durable when it returns. Each method takes `basis`, the app version that the new state was computed from. If
+/// the app has changed since that version, nothing is written, and methods with a result return nil.
 struct AppWriter {
     /// Maximum number of attempts after write conflicts.
     static let maximumAttempts = 16
 
     let context: OrchestratorContext
 
-    /// Writes the result of a user's command.
+    /// Writes the result of a user's command as the app's new revision.
     ///
-    /// - Parameter desired: nil deletes the app.
+    /// - Parameter desired: the app's new state; nil deletes the app.
+    /// - Parameter basis: the version that `desired` was computed from.
+    /// - Returns: the written revision; nil if the app has changed since `basis`.
     func writeRevision(of name: String, _ desired: DesiredApp?, after basis: AppVersion?) async throws -> AppRecords? {
         let previous = context.cache.current.apps[name]
         var desired = desired
-        desired?.requester = Requester.current.name
-        let versions = placementVersions(of: name, replicas: desired?.assignment ?? Assignment())
-        desired?.placementVersions = versions
-        desired?.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
+        var claims: [StoreChange] = []
+        if var next = desired {
+            next.requester = Requester.current.name
+            next.placementVersions = placementVersions(of: name, replicas: next.assignment)
+            next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
+            claims = claimNewVolumes(of: &next, isCommand: true)
+            desired = next
+        }
         let history = AppHistory.changes(to: name, from: previous, to: desired, in: context.store)
-        var changes = [Tables.apps.put(desired, at: name)] + history
+        var changes = [Tables.apps.put(desired, at: name)] + claims + history
         if desired?.rollout == nil { changes.append(Tables.confirmed.put(desired, at: name)) }
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
         context.events.add(name, desired?.commandText ?? "delete")
         logEvents(from: previous, to: desired)
-        // Not the cache's version: a later command may have arrived during the write.
+        // Return the revision just written. The cache may already hold a later command that arrived during the write.
         return AppRecords(revision: written[0], others: [])
     }
 
-    /// Writes the next step of a rollout.
+    /// Writes a rollout status record: the next batch, a pause, a rollback or the final state. Does nothing if the app has
+    /// changed since version `basis`.
     ///
-    /// - Parameter isWatched: whether a user is waiting for the outcome, which then becomes final.
+    /// - Parameter isWatched: whether a user is waiting for the rollout. An outcome shown to a user is recorded as final.
     func writeStatus(_ desired: DesiredApp, after basis: AppVersion, isWatched: Bool) async throws {
         let name = desired.app.name
         let previous = context.cache.current.apps[name]
         var rank: RolloutStatusKey.Rank = desired.hasSucceeded ? .succeeded : .provisional
         if isWatched, desired.rollout?.state != .running { rank = .reported }
         let key = RolloutStatusKey(app: name, command: basis.command, rank: rank)
-        var changes = [Tables.rollouts.put(desired, at: key)]
+        var desired = desired
+        var changes = claimNewVolumes(of: &desired, isCommand: false)
+        changes.append(Tables.rollouts.put(desired, at: key))
         if rank == .reported, desired.hasSucceeded { changes.append(Tables.confirmed.put(desired, at: name)) }
         if let previous, previous.rollbackReason.isEmpty, !desired.rollbackReason.isEmpty {
             changes += AppHistory.mark(previous, failure: desired.rollbackReason, in: context.store)
@@ -49,36 +58,42 @@ struct AppWriter {
         if try await write(changes, of: name, after: basis) != nil { logEvents(from: previous, to: desired) }
     }
 
-    /// Writes a placement record for each replica whose node or move differs from the current state.
+    /// Writes a placement record for each replica whose node or move in `desired` differs from the app's current state.
     ///
-    /// - Parameter completesVolumeMove: starts a new generation, which no concurrent write can override.
-    func writePlacements(
-        of desired: DesiredApp,
-        after basis: AppVersion,
-        completesVolumeMove: Bool = false
-    ) async throws -> AppRecords? {
+    /// - Returns: the app's updated records; nil if the app was deleted or has changed since version `basis`.
+    func writePlacements(of desired: DesiredApp, after basis: AppVersion) async throws -> AppRecords? {
         let name = desired.app.name
         guard let previous = context.cache.current.apps[name] else { return nil }
+        var desired = desired
+        let claims = claimNewVolumes(of: &desired, isCommand: false)
         let ids = Set((previous.assignment.entries + desired.assignment.entries).map(\.slot)).filter {
             previous.assignment[$0] != desired.assignment[$0] || previous.moves[$0] != desired.moves[$0]
         }
-        let changes = ids.sorted().map { id in
-            let generation = (previous.placementVersions[id]?.generation ?? 0) &+ (completesVolumeMove ? 1 : 0)
-            let placement = ReplicaPlacement(of: id, in: desired, command: basis.command)
-            return Tables.placements.put(placement, at: PlacementKey(replica: id, generation: generation))
+        let changes = ids.sorted().map {
+            Tables.placements.put(ReplicaPlacement(of: $0, in: desired, command: basis.command), at: $0)
         }
-        guard try await write(changes, of: name, after: basis) != nil else { return nil }
+        guard try await write(claims + changes, of: name, after: basis) != nil else { return nil }
         logEvents(from: previous, to: desired)
         return context.store.records(of: name)
     }
 
-    /// The placement records that a new revision takes into account, including those left over from a deleted app.
-    private func placementVersions(of name: String, replicas: Assignment) -> [ContainerID: PlacementVersion] {
+    /// Adds claims to `desired` for the volumes that its replicas need and that do not exist yet, and returns the store
+    /// writes.
+    ///
+    /// - Parameter isCommand: true for a user's command, which may also recreate deleted volumes.
+    private func claimNewVolumes(of desired: inout DesiredApp, isCommand: Bool) -> [StoreChange] {
+        desired.volumes.add(context.cache.volumeCatalog(of: desired.app.name).claims)
+        return desired.claimNewVolumes(includingDeleted: isCommand) { context.store.get($0, from: Tables.volumeDisks) }
+            .map(\.write)
+    }
+
+    /// The latest placement record of each replica, including records left over from a deleted app of the same name. A new
+    /// revision stores these versions, so that the older records cannot override the revision's own placement.
+    private func placementVersions(of name: String, replicas: Assignment) -> [ContainerID: AppVersion.Write] {
         var versions = (context.cache.current.apps[name]?.placementVersions ?? [:]).filter { replicas[$0.key] != nil }
         for entry in context.store.entries(in: Tables.placements, prefix: name + ".") {
-            guard let key = Tables.placements.key(of: entry) else { continue }
-            let version = PlacementVersion(generation: key.generation, write: AppVersion.Write(entry))
-            versions[key.replica] = max(versions[key.replica] ?? version, version)
+            guard let replica = Tables.placements.key(of: entry) else { continue }
+            versions[replica] = max(versions[replica] ?? AppVersion.Write(entry), AppVersion.Write(entry))
         }
         return versions
     }
@@ -93,7 +108,7 @@ struct AppWriter {
         return try await context.store.write(changes)
     }
 
-    /// Adds moves and changes of the rollout to `sctl events`.
+    /// Logs the replica moves and rollout state changes between `previous` and `desired`, for `sctl events`.
     private func logEvents(from previous: DesiredApp?, to desired: DesiredApp?) {
         guard let previous, let desired else { return }
         let (events, name) = (context.events, desired.app.name)
@@ -104,7 +119,6 @@ struct AppWriter {
                 case .lost: ", as \(from) is lost"
                 case .drained: ", as \(from) is to be emptied"
                 case .rebalanced: ", as \(from) has more to do"
-                case .requested: ", with its volumes"
                 case nil: ""
                 }
             events.add("\(id)", "goes from \(from) to \(node)\(reason)")

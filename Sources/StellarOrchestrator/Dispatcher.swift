@@ -2,7 +2,8 @@ import StellarCore
 import StellarState
 import StellarStore
 
-/// Calls the agents of several nodes at once. An unreachable node delays nothing: it gets the records from the store later.
+/// Calls the agents of several nodes in parallel. Unreachable nodes are skipped, and get the app's records later through
+/// store replication.
 struct Dispatcher {
     let context: OrchestratorContext
 
@@ -19,12 +20,13 @@ struct Dispatcher {
             return await group.reduce(into: Set<StoreEntry>()) { $0.formUnion($1) }
         }
         guard !entries.isEmpty else { return }
-        // The store would reject the same entries if they came by gossip.
+        // Merge the fetched records into the local store. Errors are ignored, because an entry that the store rejects here
+        // would also be rejected when it arrives by gossip.
         try? await context.store.take(entries.sorted { ($0.stamp, $0.origin) > ($1.stamp, $1.origin) })
         context.cache.refresh(app)
     }
 
-    /// Has `nodes` apply an app's records, and waits for their replicas.
+    /// Sends an app's records to `nodes`, and waits until each node has applied its steps of `plan` or has failed.
     func apply(
         _ records: AppRecords,
         _ plan: AppPlan,
@@ -57,7 +59,7 @@ struct Dispatcher {
         }.failures
     }
 
-    /// Throws if a node had a later command than the one that was dispatched.
+    /// Throws if a node reported in `outcome` that it already has a newer command for the app.
     func checkNotSuperseded(_ outcome: AppOutcome, app: String) throws {
         if let newer = outcome.superseded { throw AppError.superseded(app, by: newer, in: context.cache.current) }
     }
@@ -76,7 +78,8 @@ struct Dispatcher {
                     do {
                         if node.isAvailable {
                             let outcome = try await body(ids, context.agent(of: node)) { progress($0.at(name)) }
-                            // Without this, `sctl` could show stale statuses right after the command.
+                            // Store the returned replica statuses now instead of waiting for gossip, so that `sctl` shows
+                            // current statuses right after the command.
                             try? await context.store.take(outcome.statuses)
                             return outcome
                         }
@@ -98,7 +101,7 @@ struct Dispatcher {
 }
 
 extension SlotProgress {
-    /// Fills in the node if the agent left it out.
+    /// A copy of this progress update with its node set to `node`, unless the update already names a node.
     func at(_ node: String) -> SlotProgress {
         var progress = self
         if progress.node.isEmpty { progress.node = node }

@@ -3,7 +3,7 @@ package import StellarCore
 package import StellarState
 package import StellarSystem
 
-/// Decides what runs where. Every node has one, and only orchestrators write desired state.
+/// Decides which replicas run on which nodes. Every node runs an orchestrator, and only orchestrators write desired state.
 package struct Orchestrator: Sendable {
     /// How long the controllers wait for a first sync with another node.
     private static let exchangeTimeout = Duration.seconds(10)
@@ -11,24 +11,30 @@ package struct Orchestrator: Sendable {
     package let context: OrchestratorContext
     package let commands: CommandRunner
     package let restarts: ReplicaRestarter
-    package let volumeMover: VolumeMover
+    package let volumes: VolumeCommands
     package let maintenance: NodeMaintenance
     let rescheduler: Rescheduler
     private let rollouts: RolloutController
+    private let standby: StandbyController
 
     package init(_ context: OrchestratorContext) {
         self.context = context
         rollouts = RolloutController(context: context)
         commands = CommandRunner(context: context, rollouts: rollouts)
         restarts = ReplicaRestarter(context: context)
-        volumeMover = VolumeMover(context: context)
+        volumes = VolumeCommands(context: context)
+        standby = StandbyController(context: context)
         maintenance = NodeMaintenance(context: context)
-        rescheduler = Rescheduler(context: context, volumeMoves: volumeMover.active)
+        rescheduler = Rescheduler(context: context)
     }
+
+    /// Current failures to update standby volume copies, one line each, for `sctl cluster health`.
+    package var problems: [String] { get async { await standby.problems } }
 
     /// Runs the controllers until cancelled.
     package func run() async {
-        // A disk restored from a backup may list work that finished long ago.
+        // Sync with another node before starting the controllers. If this node's disk was restored from a backup, the store
+        // may list commands and rollouts that finished long ago, and they must not run again.
         await context.store.waitForExchange(within: Self.exchangeTimeout, clock: context.clock) {
             context.store.machines.contains { $0 != context.node.id }
         }
@@ -36,20 +42,18 @@ package struct Orchestrator: Sendable {
             group.addTask { await commands.resumePending() }
             group.addTask { await rollouts.run() }
             group.addTask { await rescheduler.run() }
+            group.addTask { await standby.run() }
             group.addTask { await RecordCollector(context: context).run() }
         }
     }
 }
 
 /// The rest of the cluster and of this host, as the orchestrator sees them.
-package protocol OrchestratorEnvironment: Sendable {
-    /// All nodes that gossip knows, with this node first.
-    func nodes() async -> [NodeView]
+package protocol OrchestratorEnvironment: NodeDirectory {
     /// Yields whenever a node joins, leaves, fails or changes its metadata. It does not yield when a node becomes suspect.
     func nodeChanges() -> any AsyncSequence & Sendable
-    /// A client for another node's agent.
-    func agent(of node: NodeView) -> any AppNode
-    /// Whether this node has lost its own network link, in which case the other nodes have not failed.
+    /// Whether this node has lost its own network link. Other nodes then only appear to be down, so no replicas should be
+    /// moved.
     func isCutOff() async -> Bool
     /// The proxy's HTTP and HTTPS ports.
     var proxyPorts: [UInt16] { get }
@@ -80,12 +84,12 @@ package struct OrchestratorContext: Sendable {
     package let cache: LiveAppCache
     let agent: any LocalAppNode
     let environment: any OrchestratorEnvironment
-    /// Runs commands, so that they finish even if the client disconnects.
+    /// The queue in which commands run, so that a command finishes even if its client disconnects.
     let jobs: JobQueue
     let events: EventLog
     let clock: HostClock
     let logger: Logger
-    /// Per-app lock: commands on this node run one at a time.
+    /// Per-app lock, so that this node runs only one command at a time for each app.
     private let locks = KeyedLock<String>()
 
     package init(
@@ -129,7 +133,8 @@ package struct OrchestratorContext: Sendable {
         }
     }
 
-    /// Runs `body` under the app's lock, after fetching the app's latest records. Cancelling the caller does not cancel it.
+    /// Takes the per-app lock, fetches the app's latest records from the other nodes, and runs `body`. `body` continues even
+    /// if the calling task is cancelled.
     ///
     /// - Throws: ``AppError``.
     func withApp<Result: Sendable>(
@@ -152,13 +157,13 @@ package struct OrchestratorContext: Sendable {
 }
 
 extension AppCache {
-    /// - Throws: ``AppError`` with NotFound.
+    /// The desired state of the app `name`. Throws ``AppError`` with NotFound if the app does not exist.
     package func desired(_ name: String) throws -> DesiredApp {
         guard let desired = apps[name] else { throw AppError.notFound(name) }
         return desired
     }
 
-    /// The state that a write builds on.
+    /// An app's current state and version, from which a caller computes the next state to write.
     ///
     /// - Throws: ``AppError`` if the app's records cannot be decoded, because a write would discard their contents.
     func basis(_ name: String) throws -> (app: DesiredApp?, version: AppVersion?) {

@@ -9,9 +9,10 @@ import StellarSystem
 /// Writes can arrive in any order. A node that received the deletion before the later command would briefly go back to an older
 /// state. So the node that ran the command deletes the records, and only after every node has that command.
 struct RecordCollector {
-    /// How long to wait after a change, so that a deploy's writes are handled together, and before trying again.
+    /// How long the collector waits before each run. The delay batches the writes of a deploy, and spaces out retries.
     private static let delay = Duration.seconds(15)
-    /// How often to look even if nothing has changed. No feed reports that the store has purged an app's tombstone.
+    /// How often to scan for obsolete records if nothing changes. Polling is needed because no change feed reports that the
+    /// store has purged an app's tombstone.
     private static let period = Duration.seconds(3600)
     /// How long to wait for the other nodes to confirm which writes they have.
     private static let confirmationTimeout = Duration.seconds(3)
@@ -38,6 +39,8 @@ struct RecordCollector {
         }
     }
 
+    /// Deletes the obsolete records that this node is responsible for.
+    ///
     /// - Returns: false if obsolete records remain because a node has not confirmed the later command yet.
     private func collect() async throws -> Bool {
         let store = context.store
@@ -50,7 +53,8 @@ struct RecordCollector {
         return true
     }
 
-    /// Clears the failure that an isolated node recorded for a revision whose rollout succeeded elsewhere.
+    /// Clears the failure mark in the app history for a revision whose rollout succeeded. A node on the other side of a
+    /// network partition may have marked the same revision as failed.
     private func correctHistory() async throws {
         let cache = context.cache.current
         for (name, desired) in cache.apps where desired.rollout == nil && desired.rollbackReason.isEmpty {
@@ -61,10 +65,11 @@ struct RecordCollector {
     }
 }
 
-/// The obsolete records that one node is responsible for.
+/// The obsolete rollout, placement and confirmed-state records that this node must delete.
 struct ObsoleteRecords: Sendable, Hashable {
     var entries: [StoreEntry] = []
-    /// Every node must have this node's writes up to this stamp before the entries are deleted.
+    /// The stamp of the latest command that made ``entries`` obsolete. Every node must have received this node's writes up
+    /// to this stamp before the entries are deleted.
     var command = StoreStamp.zero
 }
 
@@ -74,19 +79,20 @@ extension ObsoleteRecords {
             guard let key = Tables.rollouts.key(of: entry) else { continue }
             add(entry, of: key.app, writtenAfter: key.command, in: store) { _ in true }
         }
-        // A rollout can finish on one node after another has deleted the app.
+        // Collect the confirmed-state records of deleted apps. Such a record is left behind if a rollout finishes on one
+        // node after another node has deleted the app.
         for entry in store.entries(in: Tables.confirmed) {
             add(entry, of: entry.key.key, writtenAfter: .init(stamp: .zero, origin: ""), in: store) { $0.value == nil }
         }
         for row in store.rows(in: Tables.placements) {
-            let (key, entry) = (row.key, row.entry)
-            add(entry, of: key.replica.app, writtenAfter: row.value.command, in: store) { revision in
+            let (replica, entry) = (row.key, row.entry)
+            add(entry, of: replica.app, writtenAfter: row.value.command, in: store) { revision in
                 guard revision.value != nil else { return true }
-                // A record that is still in use stays: its deletion could overwrite a concurrent move.
-                guard let desired = Tables.apps.row(revision)?.value, let seen = desired.placementVersions[key.replica]
+                // Delete a placement record only if its replica no longer exists. Otherwise the delete could overwrite a
+                // move that another node writes for the replica at the same time.
+                guard let desired = Tables.apps.row(revision)?.value, let seen = desired.placementVersions[replica]
                 else { return false }
-                return key.generation < seen.generation
-                    || desired.assignment[key.replica] == nil && seen.write == AppVersion.Write(entry)
+                return desired.assignment[replica] == nil && seen == AppVersion.Write(entry)
             }
         }
     }
@@ -99,7 +105,8 @@ extension ObsoleteRecords {
         isReplacedBy: (StoreEntry) -> Bool
     ) {
         guard let revision = store.entry(app, in: Tables.apps) else {
-            // The store has already purged the app's tombstone, so the record's own node cleans up.
+            // The app's tombstone has been purged, so the node that deleted the app is unknown. The node that wrote the
+            // obsolete record deletes it instead.
             if entry.origin == store.node, store.hasSynced { entries.append(entry) }
             return
         }

@@ -1,6 +1,7 @@
 import StellarGossip
 import StellarSimulation
 import StellarStore
+import Synchronization
 
 /// The simulation's event loop. It runs all ready jobs, then advances to the next gossip event or timer.
 extension ClusterSimulation {
@@ -27,6 +28,8 @@ extension ClusterSimulation {
     private func compareCaches() {
         guard time >= nextComparison else { return }
         nextComparison = time + Self.comparisonInterval
+        // Containers also write while their daemon is idle or down.
+        for host in hosts { host.state.withLock { $0.writeToVolumes() } }
         let found = up.flatMap { index in lives[index]?.daemon.map { cacheDifferences(index, $0) } ?? [] }
         ledger.add(found.filter { cacheDifferences.contains($0.detail) })
         cacheDifferences = Set(found.map(\.detail))

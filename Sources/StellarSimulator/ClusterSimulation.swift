@@ -33,6 +33,7 @@ final class ClusterSimulation: @unchecked Sendable {  // why: one thread runs a 
     /// Scheduled crashes. Each node crashes when the scheduler's job count reaches `count`.
     var crashes: [(count: Int, node: Int)] = []
     var ledger = CommandLedger()
+    var volumeLedger = VolumeLedger()
     /// The leases that each node has granted, keyed by node index.
     var grants: [Int: LeaseGrants] = [:]
     /// When each node's daemon last started or resumes from a pause, keyed by node index.

@@ -4,6 +4,12 @@ enum HostStep: Sendable {
     case registryDigest, localDigest, hasImage, pull
     case makeNamespace, attach, address, isAttached, detach, attachedIDs
     case prepareFiles, removeFiles, listFiles
+    case readVolumes, writeVolume, installVolume, trashVolume, purgeVolume
+    case freeze, firstPass, finalPass, receiveVolume, discardStaging
+
+    /// Whether a ``NumberedFault`` counts the step. Digest lookups come before the agent's work begins, and the volumes are read
+    /// in the background.
+    var isNumbered: Bool { self != .registryDigest && self != .localDigest && self != .readVolumes }
 }
 
 /// Fault injection settings for the steps of a ``SimulatedHost``.

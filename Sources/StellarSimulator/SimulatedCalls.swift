@@ -158,6 +158,14 @@ struct SimulatedRemoteNode: AppNode {
         try await call { try await $0.restart(ids, progress) }
     }
 
+    func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry] {
+        try await cluster.call(index, from: life) { [isRunning = OperatorCommand.isRunning] daemon in
+            try await OperatorCommand.$isRunning.withValue(isRunning) {
+                try await daemon.node.perform(request, progress)
+            }
+        }
+    }
+
     private func call(_ body: @escaping @Sendable (LocalNode) async throws -> AppOutcome) async throws -> AppOutcome {
         do {
             return try await cluster.call(index, from: life) { try await body($0.node) }

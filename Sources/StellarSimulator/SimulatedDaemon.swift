@@ -40,8 +40,11 @@ struct SimulatedDaemon: Sendable {
         environment: any OrchestratorEnvironment,
         eventLog: EventLog,
         recordsWait: Duration = Reconciler.recordsLimit,
+        random: RandomSource = .system,
         clock: HostClock
     ) async throws {
+        // A daemon thaws the containers that its predecessor left frozen.
+        host.frozen = []
         self.database = database
         self.store = store
         addresses = IPAllocator(store: store, database: database)
@@ -57,10 +60,13 @@ struct SimulatedDaemon: Sendable {
             directory: directory,
             runner: host.runner(clock: clock),
             leases: leases,
+            volumes: SimulatedVolumes(host: host),
+            policy: PrivilegePolicy(),
             cluster: cluster,
             environment: environment,
             events: eventLog,
             recordsWait: recordsWait,
+            random: random,
             clock: clock,
             logger: { _ in Self.silent }
         )
@@ -110,6 +116,7 @@ extension SimulatedDaemon {
             cluster: SimulatedClusterPort(environment: environment, store: store),
             environment: environment,
             eventLog: EventLog { cluster.onEvent(life.index, $0) },
+            random: RandomSource { cluster.draw() },
             clock: clock
         )
         signals.yield(.resynchronize)

@@ -111,6 +111,6 @@ struct SimulatedClusterPort: ClusterPort {
         await environment.replicaDrain(of: daemon).drain(id, replica: replica)
     }
 
-    /// A simulated disk never fills up.
+    /// The simulator does not monitor the health of its hosts.
     func announce(isUnfit: Bool) {}
 }

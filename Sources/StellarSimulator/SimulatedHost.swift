@@ -20,6 +20,8 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         var exitStatus: UInt32?
         /// Whether the replica released its lease because a later command removed its run-once restriction.
         var gaveLeaseBack = false
+        /// The inode of each volume that the task has mounted.
+        var mounts: [VolumeID: Int] = [:]
     }
 
     struct State {
@@ -32,6 +34,11 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         var images: Set<String> = []
         /// The most recently assigned process ID.
         var lastPID: UInt32 = 100
+        /// The disk that has the volumes, and the one that should have been mounted in its place, if any.
+        var disk: SimulatedDisk
+        var unmountedDisk: SimulatedDisk?
+        /// The containers whose processes are frozen.
+        var frozen: Set<String> = []
 
         /// Images that this host cannot find in a registry.
         var missingImages: Set<String> = []
@@ -48,9 +55,10 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         /// How long this host's proxy needs to finish its requests to a replica that is draining.
         var requestDuration = Duration.zero
         var faults = HostFaults()
+        var volumeDefect: SimulatedVolumes.Defect?
         fileprivate var numberedFault = NumberedFault.none
 
-        /// The steps since the last call to ``SimulatedHost/setFault(_:)``, except for digest lookups.
+        /// The steps since the last call to ``SimulatedHost/setFault(_:)``, if they are ``HostStep/isNumbered``.
         var log: [HostStep] = []
         /// The containers that were stopped, in order.
         var stopped: [String] = []
@@ -97,6 +105,11 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
     /// Images with this prefix do not exist in any registry.
     static let missingImage = "docker.io/missing"
 
+    /// Images with this prefix declare a volume.
+    static let imageWithVolume = "docker.io/library/postgres"
+
+    static func declaredVolumes(_ image: String) -> [String] { image.hasPrefix(imageWithVolume) ? ["/var/lib/db"] : [] }
+
     static func canPull(_ image: String) -> Bool { !image.hasPrefix(missingImage) }
 
     /// The digest of an image after it was pushed again `push` times.
@@ -107,7 +120,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
     private static func name(of reference: String) -> String { String(reference.prefix { $0 != "@" }) }
 
     init(seed: UInt64 = 0, images: Set<String> = [], pullGate: AsyncStream<Void>? = nil) {
-        state = Mutex(State(images: images, random: SplitMix64(seed: seed)))
+        state = Mutex(State(images: images, disk: SimulatedDisk(id: "\(seed)"), random: SplitMix64(seed: seed)))
         self.pullGate = pullGate
     }
 
@@ -161,6 +174,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
             state.containers = state.containers.mapValues {
                 Container(service: $0.service, gaveLeaseBack: $0.gaveLeaseBack)
             }
+            state.frozen = []
             state.namespaces = []
             state.attached = [:]
         }
@@ -183,15 +197,15 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
     // MARK: Steps
 
     /// Runs `body` with the delays and faults that are set for the step.
-    private func step<R: Sendable>(_ step: HostStep, _ body: (inout State) throws -> R) async throws -> R {
+    func step<R: Sendable>(_ step: HostStep, _ body: (inout State) throws -> R) async throws -> R {
         if let delay = self.faults.delays[step] { try await sleep(for: delay) }
-        try await wait()
+        if step != .readVolumes { try await wait() }
         let result = try state.withLock { state in
+            state.writeToVolumes()
             if state.random.chance(state.faults.failure) || state.faults.broken.contains(step) {
                 throw HostFault(description: "\(step) failed")
             }
-            // The orchestrator looks up digests before the agent's work begins, so lookups have no number.
-            guard step != .registryDigest, step != .localDigest else { return try body(&state) }
+            guard step.isNumbered else { return try body(&state) }
             let number = state.log.count
             state.log.append(step)
             switch state.numberedFault {
@@ -203,13 +217,13 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
             default: return try body(&state)
             }
         }
-        try await wait()
+        try await wait(atMost: step == .readVolumes ? 2_000_000 : nil)
         if chance(self.faults.lie) { throw HostFault(description: "\(step) timed out") }
         return result
     }
 
-    private func wait() async throws {
-        let most = chance(self.faults.slowness) ? self.faults.slowest.inNanoseconds : 40_000_000
+    private func wait(atMost nanoseconds: Int64? = nil) async throws {
+        let most = chance(self.faults.slowness) ? self.faults.slowest.inNanoseconds : nanoseconds ?? 40_000_000
         try await sleep(for: .nanoseconds(random(in: 1_000_000...most)))
     }
 
@@ -253,6 +267,8 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         try await step(.hasImage) { $0.hasImage(reference) }
     }
 
+    func declaredVolumes(_ reference: String) -> [String] { Self.declaredVolumes(reference) }
+
     func pull(
         _ reference: String,
         snapshotter: String,
@@ -284,11 +300,13 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
     }
 
     func createTask(_ id: ContainerID, log: String, _ limits: LogLimits) async throws -> UInt32 {
-        try await step(.createTask) { state in
+        try await step(.createTask) { [replica = id] state in
             let id = id.description
             guard let container = state.containers[id] else { throw HostFault(description: "no container \(id)") }
             guard state.namespaces.contains(id) else { throw HostFault(description: "no namespace for \(id)") }
             guard !container.isRunning else { throw HostFault(description: "\(id) is already running") }
+            let mounts = try state.mounts(of: replica, container.service)
+            state.containers[id]?.mounts = mounts
             state.lastPID += 1
             state.containers[id]?.pid = state.lastPID
             state.containers[id]?.exitStatus = nil
@@ -309,6 +327,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
             let exitStatus = state.exitsAtOnce[id.service] ?? (isBad ? 1 : nil)
             state.containers[key]?.exitStatus = exitStatus
             state.containers[key]?.isRunning = exitStatus == nil
+            state.writeToVolumes()
             // This check only reads the other hosts, so it is safe under this host's lock.
             if needsLease, let (cluster, life) = state.simulation { cluster.startedOnce(key, on: life.index) }
         }

@@ -24,15 +24,19 @@ package enum Simulator {
     ///
     /// - Parameters:
     ///   - text: A list of seeds and ranges, such as `7,9,100-200`.
-    ///   - isShort: Whether to run many short episodes that focus on rollouts and rescheduling.
+    ///   - focus: The kind of workload and faults.
     ///   - report: Receives a description of each failed run, and then a summary.
     /// - Returns: Whether the invariants held in all runs.
-    package static func check(seeds text: String, isShort: Bool, report: (String) -> Void) async throws -> Bool {
+    package static func check(
+        seeds text: String,
+        focus: DaemonScenario.Focus,
+        report: (String) -> Void
+    ) async throws -> Bool {
         guard let seeds = SimulationSeeds.parse(text) else {
             throw AppError(.invalidArgument, "\"\(text)\" is not a list of seeds such as 7,9,100-200")
         }
         var failed = 0
-        for scenario in seeds.lazy.map({ DaemonScenario(seed: $0, focus: isShort ? .rollouts : .everything) }) {
+        for scenario in seeds.lazy.map({ DaemonScenario(seed: $0, focus: focus) }) {
             let violations = try await scenario.run().violations
             guard !violations.isEmpty else { continue }
             failed += 1

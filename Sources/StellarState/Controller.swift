@@ -10,7 +10,8 @@ import Synchronization
 /// Runs never overlap, and changes that arrive during a run cause exactly one more. The reconcile function must therefore read
 /// the current state instead of relying on individual events.
 package final class Controller: Sendable {
-    /// A failed run is retried after this delay, which doubles up to ``maximumBackoff``. A change still triggers a run at once.
+    /// The delay before retrying a failed run. It doubles with each failure, up to ``maximumBackoff``. A change on a feed
+    /// still triggers a run immediately.
     static let initialBackoff = Duration.seconds(1)
     static let maximumBackoff = Duration.seconds(15)
 
@@ -28,6 +29,8 @@ package final class Controller: Sendable {
     private let alarm: Alarm
     private let state = Mutex(State())
 
+    /// Creates a controller. Call ``run(on:waitsFirst:reconcile:)`` to start its loop.
+    ///
     /// - Parameters:
     ///   - failure: Describes a failed run in the log and in ``problems``, such as "cannot report volumes".
     ///   - interval: The longest pause between two runs. Leave it out if feeds report every relevant change.
@@ -39,10 +42,10 @@ package final class Controller: Sendable {
         alarm = Alarm(clock: clock)
     }
 
-    /// The number of finished runs, including failed ones.
+    /// How many times the reconcile function has finished, including runs that failed.
     package var runs: Int { state.withLock { $0.runs } }
 
-    /// False before the first run.
+    /// Whether the most recent run of the reconcile function succeeded; false before the first run.
     package var lastRunSucceeded: Bool { state.withLock { $0.runs > 0 && $0.lastError == nil } }
 
     /// The error of the last run, for `sctl cluster health`; empty if it succeeded.
@@ -88,16 +91,16 @@ package final class Controller: Sendable {
         for try await _ in feed { wake() }
     }
 
-    /// Runs `body` once outside of the loop, and records its outcome like that of any other run.
+    /// Runs `body` once and records its success or error as a run of this controller. Can be called outside of the loop.
     ///
-    /// - Returns: Whether it succeeded.
+    /// - Returns: Whether `body` succeeded.
     @discardableResult
     package func attempt(_ body: @Sendable () async throws -> Void) async -> Bool {
         var reason: String?
         do {
             try await body()
         } catch {
-            // Errors caused by shutdown are not problems.
+            // An error in a cancelled task is caused by the daemon shutting down, so do not report it as a failed run.
             guard !Task.isCancelled else { return false }
             reason = Cause(of: error).message
         }
@@ -109,10 +112,11 @@ package final class Controller: Sendable {
         return reason == nil
     }
 
-    /// Triggers a run as soon as the current one has finished.
+    /// Schedules a run of the reconcile function: now, or as soon as the current run has finished.
     package func wake() { alarm.wake() }
 
-    /// Makes the next run start no later than `deadline`. Each run clears the deadline, so set it again while it matters.
+    /// Schedules a run of the reconcile function no later than `deadline`. Every run clears the deadline, so the reconcile
+    /// function must set it again if it is still needed.
     package func wake(at deadline: ContinuousClock.Instant) {
         state.withLock { state in
             state.nextRun = min(state.nextRun ?? deadline, deadline)

@@ -14,10 +14,15 @@ struct SimulateCommand: AsyncParsableCommand {
     @Option(help: "Also draw the timeline into this file.") var svg: String?
     @Option(help: "Instead of a file: check the invariants in random runs, such as 7,9,100-200.") var seeds: String?
     @Flag(help: "With --seeds: each run has 20 short schedules of rollouts, splits and kills.") var rollouts = false
+    @Flag(help: "With --seeds: each run has 20 short schedules of volume commands, partitions, crashes and lost disks.")
+    var volumes = false
 
     func validate() throws {
-        guard (scenario == nil) != (seeds == nil), scenario != nil || svg == nil, seeds != nil || !rollouts else {
+        guard (scenario == nil) != (seeds == nil), scenario != nil || svg == nil else {
             throw ValidationError("name either a scenario, with or without --svg, or --seeds")
+        }
+        guard [rollouts, volumes].count(where: { $0 }) <= (seeds == nil ? 0 : 1) else {
+            throw ValidationError("use at most one of --rollouts and --volumes, together with --seeds")
         }
     }
 
@@ -28,7 +33,8 @@ struct SimulateCommand: AsyncParsableCommand {
             execv("/proc/self/exe", CommandLine.unsafeArgv)
         }
         if let scenario { print(try await Simulator.play(scenario, picture: svg)) }
-        if let seeds, try await !Simulator.check(seeds: seeds, isShort: rollouts, report: { print($0) }) {
+        let focus: DaemonScenario.Focus = volumes ? .volumes : rollouts ? .rollouts : .everything
+        if let seeds, try await !Simulator.check(seeds: seeds, focus: focus, report: { print($0) }) {
             throw ExitCode.failure
         }
     }

@@ -74,7 +74,7 @@ struct DeployRoleTests {
             let plain = try front.file("plain.json", shellApp("agent", image, "sleep 600", placed + Self.volume))
             try await front.sctl("apps", "create", "-f", agent)
             try await eventually("the volume is listed") {
-                try await front.sctl("volumes", "list").contains("agent.main.0.data") ? true : nil
+                try await front.sctl("volumes", "list").contains("agent.data") ? true : nil
             }
             #expect(try await home.ctr("containers", "info", "agent.main.0").contains(#""stellar.io/role": "admin""#))
             let deployer = try await Deployer(at: front)
@@ -86,7 +86,8 @@ struct DeployRoleTests {
                 MethodAccess.needed(for: $0) == .role(.deploy)
             }
             let names = [
-                "agent", "agent.main", "agent.main.0", "agent.main.0.data", "agent.", "Agent", "agent.main.00",
+                "agent", "agent.main", "agent.main.0", "agent.data", "agent.main.0.data", "agent.", "Agent",
+                "agent.main.00",
             ]
             for method in methods {
                 let isAboutApps = [StellarMethods.Application.serviceName, StellarMethods.Volumes.serviceName]
@@ -97,7 +98,7 @@ struct DeployRoleTests {
                     #expect(try await deployer.status(of: method.path, name: name) != "0", "\(method) \(name)")
                 }
             }
-            var attacks = [["apps", "create", "-f", plain], ["volumes", "create", "agent.main.1.data"]]
+            var attacks = [["apps", "create", "-f", plain], ["volumes", "create", "agent.other"]]
             for name in names.prefix(3) {
                 // A ForwardStart with the name and port 80.
                 let start = "\n\(UnicodeScalar(UInt8(name.utf8.count)))\(name)\u{18}\u{50}"
@@ -106,6 +107,8 @@ struct DeployRoleTests {
                     ["apps", "delete", name], ["exec", name, "--", "true"],
                     ["run", "--rm", name, "--", "true"],
                     ["volumes", "copy", name, "--to", front.name], ["volumes", "move", name, "--to", front.name],
+                    ["volumes", "promote", name, "--node", front.name, "--yes"], ["volumes", "reset", name, "--yes"],
+                    ["volumes", "rename", name, "other"], ["volumes", "backup", name],
                 ]
             }
             for attack in attacks { #expect(try await deployer.run(attack).status == Self.refused, "\(attack)") }
@@ -113,8 +116,11 @@ struct DeployRoleTests {
 
             // The volume outlives the app, and so does its mark.
             try await front.sctl("apps", "delete", "agent")
-            let backup = ["volumes", "backup", "agent.main.0.data"]
-            for attack in [["apps", "create", "-f", plain], backup, ["volumes", "delete", "agent.main.0.data"]] {
+            let backup = ["volumes", "backup", "agent.data"]
+            let changes = [
+                ["delete", "agent.data"], ["reset", "agent.data", "--yes"], ["rename", "agent.data", "mine"],
+            ]
+            for attack in [["apps", "create", "-f", plain], backup] + changes.map({ ["volumes"] + $0 }) {
                 #expect(try await deployer.run(attack).status == Self.refused, "\(attack)")
             }
             // An admin hands it over by deploying the service without privileges.

@@ -97,10 +97,10 @@ struct StreamInterruptionTests {
 
     private func transfersThatAreBrokenOffChangeNothing(_ shell: Shell) async throws {
         let script = #"""
-            $sctl volumes backup talk.main.0.data | head -c 3000000 > part; wc -c < part
-            mkfifo pipe; $sctl volumes restore other.main.0.data < pipe &
+            $sctl volumes backup talk.data | head -c 3000000 > part; wc -c < part
+            $sctl volumes create other.data > /dev/null; mkfifo pipe; $sctl volumes restore other.data < pipe &
             exec 3> pipe; cat part >&3; kill -INT $!; wait $!; echo $?
-            $sctl volumes list | grep -c other
+            $sctl volumes backup other.data | tar -t | grep -c big
             $sctl exec talk -- truncate -s 100G /tmp/endless; $sctl cp talk:/tmp/endless copy &
             until $sctl exec talk -- ps | grep -q endless; do sleep 0.1; done; kill -INT $!; wait $!; echo $?
             while $sctl exec talk -- ps | grep -q endless; do sleep 0.1; done

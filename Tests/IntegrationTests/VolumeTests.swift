@@ -21,10 +21,10 @@ struct VolumeTests {
             try await first.sctl("apps", "create", "-f", first.file("shop.json", app(image, "one")))
             let home = try #require(try await cluster.runs("shop", 1).first).node
             let other = home === first ? second : first
-            // A new form, a delete, and another create: the same data, on the same node.
+            // The data stays on its node through an update, a delete and another create.
             try await second.sctl("apps", "create", "-f", second.file("shop.json", app(image, "two")))
             let plan = try await first.sctl("apps", "delete", "shop", "--dry-run")
-            #expect(plan.contains("volume shop.main.0.data stays, unused"), "\(plan)")
+            #expect(plan.contains("volume shop.data stays, unused"), "\(plan)")
             try await first.sctl("apps", "delete", "shop")
             #expect(try await first.sctl("volumes", "list").contains("unused"))
             try await second.sctl("apps", "create", "-f", second.file("shop.json", app(image, "three")))
@@ -52,7 +52,7 @@ struct VolumeTests {
     }
 
     private func backup(_ here: StellarCluster.Node, _ there: StellarCluster.Node) async throws {
-        let id = "shop.main.0.data"
+        let id = "shop.data"
         let archive = "\(here.directory)/backup.tar"
         try await ChildProcess.check("bash", ["-c", "\(here.client) volumes backup \(id) > \(archive)"])
         let restore = "\(here.client) volumes restore \(id) < \(archive)"
@@ -71,7 +71,15 @@ struct VolumeTests {
             """
         let refused = try await ChildProcess.check("bash", ["-c", beside])
         #expect(refused.split(separator: "\n").filter { $0 == "refused" }.count == 2, "\(refused)")
-        try await ChildProcess.check("bash", ["-c", restore])
+        let misspelled = try await ChildProcess.run("bash", ["-c", restore.replacing(id, with: "shop.date")])
+        #expect(misspelled.status != 0 && misspelled.errors.contains("shop.date"), "\(misspelled)")
+        // A restore takes the name of a service too, and detects compression.
+        for compressor in ["cat", "gzip -1", "zstd -1"] {
+            try await there.sctl("run", "shop.main", "--", "sh", "-c", "echo overwritten > /data/log")
+            let script = "\(compressor) < \(archive) | \(here.client) volumes restore shop.main"
+            try await ChildProcess.check("bash", ["-c", script])
+            #expect(try await there.sctl("run", "shop.main", "--", "head", "-n", "1", "/data/log") == "one\n")
+        }
         try await here.sctl("apps", "start", "shop")
         #expect(try await here.sctl("exec", "shop.main", "--", "cat", "/data/log") == "one\ntwo\nthree\nthree\nthree\n")
         try await here.sctl("apps", "delete", "shop")
@@ -137,7 +145,7 @@ struct VolumeTests {
             let part = try file(#"{"name": "data", "destination": "/data", "subpath": "part"}"#)
             let deploy = try BackgroundProcess(
                 BuiltProduct.path("sctl"),
-                ["--addr", host.address, "apps", "create", "-f", part],
+                ["--addr", host.address, "apps", "create", "-f", part, "--allow-empty-volumes"],
                 log: "\(part).log"
             )
             defer { deploy.kill() }
@@ -154,8 +162,8 @@ struct VolumeTests {
         }
     }
 
-    /// Without a word about volumes in the app file, as most people begin.
-    @Test func aVolumeOfTheImageSurvivesANewForm() async throws {
+    /// The app file does not mention volumes, which is how most users start.
+    @Test func anImageVolumeSurvivesUpdatesAndDeletes() async throws {
         try await StellarHost.with { host in
             var builder = try await ImageBuilder.busybox(further: [[.init("data/log", .text("image\n"), mode: 0o644)]])
             builder.volumes = ["/data"]
@@ -165,11 +173,13 @@ struct VolumeTests {
             }
             #expect(try await host.sctl("exec", "shop.main.0", "--", "cat", "/data/log") == "image\none\ntwo\n")
             try await host.sctl("apps", "delete", "shop")
-            try await eventually("it goes with its service", within: .seconds(60)) {
-                try await host.sctl("volumes", "list").split(separator: "\n").count == 1 ? true : nil
-            }
-            // One that a person made before is filled, too.
-            try await host.sctl("volumes", "create", "shop.main.0.data")
+            let listed = try await host.sctl("volumes", "list")
+            #expect(listed.contains("shop.main.0._data") && listed.contains("unused"), "\(listed)")
+            try await host.sctl("apps", "create", "-f", host.file("shop.json", app(image, "again", volumes: "")))
+            #expect(try await host.sctl("exec", "shop.main", "--", "cat", "/data/log") == "image\none\ntwo\nagain\n")
+            try await host.sctl("apps", "delete", "shop")
+            // A volume that the user created gets the image's files too.
+            try await host.sctl("volumes", "create", "shop.data")
             try await host.sctl("apps", "create", "-f", host.file("shop.json", app(image, "three")))
             #expect(try await host.sctl("exec", "shop.main.0", "--", "cat", "/data/log") == "image\nthree\n")
         }

@@ -43,7 +43,6 @@ struct AppRecordsTests {
     private func placement(
         _ stamp: UInt64,
         _ node: String?,
-        generation: UInt32 = 0,
         of basis: DesiredApp,
         replica: Int = 0
     ) -> StoreEntry {
@@ -51,9 +50,8 @@ struct AppRecordsTests {
         var next = basis
         next.assignment[id] = node
         let command = AppVersion.Write(stamp: StoreStamp(rawValue: 1), origin: "n1")
-        let key = PlacementKey(replica: id, generation: generation)
         return entry(
-            Tables.placements.storeKey(key),
+            Tables.placements.storeKey(id),
             ReplicaPlacement(of: id, in: next, command: command).encoded,
             stamp
         )
@@ -84,14 +82,28 @@ struct AppRecordsTests {
         #expect(try merged(revision(3, withData), [moved]).assignment[web] == "n1")
     }
 
-    @Test func aVolumeMoveBeatsLaterWritesThatMissedIt() throws {
-        let records = [placement(2, "n2", generation: 1, of: desired("1")), placement(9, "n3", of: desired("2"))]
-        #expect(try merged(revision(5, desired("2")), records).assignment[web] == "n2")
-        #expect(try merged(revision(5, desired("2") { $0.node = "n1" }), records).assignment[web] == "n1")
+    @Test func aReplicaFollowsTheNewestClaimWhateverLaterWritesSay() throws {
+        let volumes = [Volume(name: "data", destination: "/data")]
+        let first = VolumeClaim(
+            volume: VolumeID(app: "demo", name: "data"),
+            id: "a",
+            epoch: 0,
+            generation: 1,
+            node: "n1"
+        )
+        let basis = desired("2") { $0.volumes = volumes }
+        let records = [
+            entry(first.next(on: "n2").write.key, first.next(on: "n2").encoded, 2),
+            entry(first.write.key, first.encoded, 8), placement(9, "n3", of: basis),
+        ]
+        #expect(try merged(revision(5, basis), records).assignment[web] == "n2")
+        var pinned = basis
+        pinned.app.services[0].node = "n1"
+        #expect(try merged(revision(5, pinned), records).assignment[web] == "n2")
     }
 
     @Test func aCommandOverridesThePlacementsThatItKnew() throws {
-        let moved = placement(2, "n2", generation: 1, of: desired("1"))
+        let moved = placement(2, "n2", of: desired("1"))
         var next = try merged(revision(1, desired("1")), [moved])
         next.assignment[web] = "n3"
         #expect(try merged(revision(3, next), [moved]).assignment[web] == "n3")

@@ -82,6 +82,10 @@ struct NoNode: AppNode {
         throw Called()
     }
 
+    func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry] {
+        throw Called()
+    }
+
     func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         throw Called()
     }

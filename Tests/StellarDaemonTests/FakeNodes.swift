@@ -176,7 +176,7 @@ final class FakeNodes: Sendable {
         let (one, other) = (try self[one], try self[other])
         let buckets = [
             StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements, StoreBucket.confirmed, StoreBucket.history,
-            StoreBucket.nodes,
+            StoreBucket.nodes, StoreBucket.volumes,
         ]
         try await other.store.take(one.store.everything.filter { buckets.contains($0.key.bucket) })
         try await one.store.take(other.store.everything.filter { buckets.contains($0.key.bucket) })
@@ -276,6 +276,11 @@ final class FakeNodes: Sendable {
 
         func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
             try await called("restart") { try await $0.restart(ids, progress) }
+        }
+
+        func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry]
+        {
+            try await nodes.reach("perform", name).perform(request, progress)
         }
 
         private func called(

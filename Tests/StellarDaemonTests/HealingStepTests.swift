@@ -38,7 +38,6 @@ struct HealingStepTests {
                     gone.contains(node) ? .gone : []
                 )
             },
-            copyingNodes: Set(live),
             now: 1000,
             budget: room,
             leader: ""
@@ -188,7 +187,6 @@ struct HealingStepTests {
             nodes: [:],
             input: PlacementInput(nodes: nodes),
             replica: { _, _ in [] },
-            copyingNodes: [],
             now: 0,
             budget: 8,
             leader: ""

@@ -166,10 +166,11 @@ import Testing
     @Test func aRollbackKeepsTheReplicaWhoseImageHasAVolume() throws {
         let (old, new) = (app(1, "v1"), app(1, "v2"))
         var (before, input) = (try desired(old), PlacementInput(nodes: nodes))
-        (before.imagesWithVolumes, input.imagesWithVolumes) = ([old.services[0].image], [new.services[0].image])
+        before.addImageVolumes([old.services[0].image: ["/data"]])
+        input.imageVolumes = [new.services[0].image: ["/data"]]
         let first = try firstBatch(of: new, from: before, input)
         let back = try first.rollback(PlacementInput(nodes: nodes), broken: [], because: "it failed")
-        #expect(back.app == old && back.assignment == before.assignment)
+        #expect(back.app == before.app && back.assignment == before.assignment)
     }
 
     @Test(arguments: [false, true]) func aReplicaThatNeverWorksHasADeadline(goesOn: Bool) {

@@ -12,6 +12,6 @@ struct WireStatesTests {
         #expect(SlotState.allCases.allSatisfy { ReplicaState(rawValue: $0.rawValue) != nil })
         #expect(PullStep.State.allCases.allSatisfy { PullState(rawValue: $0.rawValue) != nil })
         #expect(NodeView.Status.allCases.allSatisfy { NodeStatus(rawValue: $0.rawValue) != nil })
-        #expect(VolumeMover.Step.allCases.allSatisfy { VolumeStep(rawValue: $0.rawValue) != nil })
+        #expect(VolumeProgress.Step.allCases.allSatisfy { VolumeStep(rawValue: $0.rawValue) != nil })
     }
 }

@@ -8,10 +8,19 @@
     let lines = input.split(separator: UInt8(ascii: "\n")).map { $0.split(separator: UInt8(ascii: " "), maxSplits: 1) }
     let entries = lines.enumerated().flatMap { index, parts in
         let key = String(decoding: parts.first ?? [], as: UTF8.self)
-        return (index == 0 ? [StoreBucket.apps] : [StoreBucket.rollouts, StoreBucket.placements]).map { bucket in
-            let stamp = StoreStamp(rawValue: UInt64(index + 1))
-            return StoreEntry(StoreKey(bucket, key), parts.dropFirst().first.map(Array.init), stamp: stamp, origin: "a")
-        }
+        return
+            (index == 0
+            ? [StoreBucket.apps]
+            : [StoreBucket.rollouts, StoreBucket.confirmed, StoreBucket.placements, StoreBucket.volumes]).map {
+                bucket in
+                let stamp = StoreStamp(rawValue: UInt64(index + 1))
+                return StoreEntry(
+                    StoreKey(bucket, key),
+                    parts.dropFirst().first.map(Array.init),
+                    stamp: stamp,
+                    origin: "a"
+                )
+            }
     }
     guard let revision = entries.first, let records = AppRecords(revision: revision, others: entries) else { return }
     require(

@@ -29,6 +29,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "text": fuzzText,
     "timeout": fuzzTimeout,
     "tls": fuzzTLS,
+    "volumes": fuzzVolumes,
     "values": fuzzValues,
 ]
 

@@ -60,7 +60,8 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Application.startStream, Methods.Application.rollbackStream, Methods.Application.plan,
             Methods.Replicas.exec, Methods.Replicas.forward,
             Methods.Volumes.create, Methods.Volumes.delete, Methods.Volumes.copy, Methods.Volumes.move,
-            Methods.Volumes.backup,
+            Methods.Volumes.backup, Methods.Volumes.undelete, Methods.Volumes.rename, Methods.Volumes.promote,
+            Methods.Volumes.reset,
             Methods.Node.pullImage, Methods.Scheduler.schedule, Methods.Events.publish,
         ]
     }()

@@ -332,23 +332,6 @@ extension StellarClient.PeerNode {
     package func volumeSizes(_ ids: [String]) async throws -> [String: UInt64] {
         try await volumeSizes(.with { $0.ids = ids }).sizes
     }
-
-    package func takeVolume(
-        _ id: String,
-        from node: String,
-        _ progress: (VolumeCopyResponse) async throws -> Void
-    ) async throws {
-        try await takeVolume(.with { ($0.id, $0.from) = (id, node) }, progress)
-    }
-
-    /// Reads a volume as a tar archive. No container starts with the volume until the call ends.
-    package func packVolume(
-        _ id: String,
-        _ body: (RPCResponses<VolumeBackupResponse>) async throws -> Void
-    ) async throws {
-        let request = PeerNodePackVolumeRequest.with { $0.id = id }
-        try await client.rpc.serverStreaming(StellarMethods.PeerNode.packVolume, request, options: client.options, body)
-    }
 }
 
 extension StellarClient.Proxy {
@@ -413,28 +396,38 @@ extension StellarClient.Scheduler {
     }
 }
 
-// A volume's id is `app.service.replica.volume`. An empty `node` means the node of its replica.
+// A `name` is a volume such as `shop.data`, or an app, service or replica that has one volume.
 extension StellarClient.Volumes {
     /// Lists the volumes of all nodes.
     public func list() async throws -> VolumeListResponse { try await list(.init()) }
 
-    /// Creates an empty volume. Its replica will run on that node.
-    public func create(_ id: String, on node: String = "") async throws {
-        try await create(.with { ($0.id, $0.node) = (id, node) })
+    /// Creates an empty volume on `node`, or on the contacted node. Its replicas will run there.
+    @discardableResult
+    public func create(_ volume: String, on node: String = "") async throws -> VolumeOutcome {
+        var request = VolumeCreateRequest()
+        request.name = volume
+        request.node = node
+        return try await create(request)
     }
 
-    /// Deletes a volume and its data. Fails while a replica uses the volume.
-    public func delete(_ id: String, on node: String = "") async throws {
-        try await delete(.with { ($0.id, $0.node) = (id, node) })
+    /// Moves a volume and its copies to the trash, or only the data of `node`. Fails while a replica uses that data.
+    @discardableResult
+    public func delete(_ volume: String, on node: String = "") async throws -> VolumeOutcome {
+        var request = VolumeDeleteRequest()
+        request.name = volume
+        request.node = node
+        return try await delete(request)
     }
 
-    /// Reads a volume as a tar archive. The archive is complete only if the last response has its digest.
+    /// Reads the primary, or the data of `node`, as a tar archive. The archive is complete only if the last response is a digest.
     public func backup<Result: Sendable>(
-        _ id: String,
+        _ name: String,
         on node: String = "",
         _ body: (RPCResponses<VolumeBackupResponse>) async throws -> Result
     ) async throws -> Result {
-        let request = VolumeBackupRequest.with { ($0.id, $0.node) = (id, node) }
+        var request = VolumeBackupRequest()
+        request.name = name
+        request.node = node
         return try await client.rpc.serverStreaming(
             StellarMethods.Volumes.backup,
             request,
@@ -443,17 +436,21 @@ extension StellarClient.Volumes {
         )
     }
 
-    /// Replaces a volume's content, and returns its node. `body` sends a tar archive, then its digest, which may be empty.
+    /// Replaces the data of an existing volume. `body` sends a tar archive, and then its digest, which may be empty.
+    @discardableResult
     public func restore(
-        _ id: String,
+        _ name: String,
         on node: String = "",
         _ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Void
-    ) async throws -> String {
+    ) async throws -> VolumeOutcome {
         try await restore { call in
-            try await call.send(.with { $0.start = .with { ($0.id, $0.node) = (id, node) } })
+            var first = VolumeRestoreRequest()
+            first.start.name = name
+            first.start.node = node
+            try await call.send(first)
             try await body(call)
             call.finishSending()
-            return try await call.response().node
+            return try await call.response().outcome
         }
     }
 }

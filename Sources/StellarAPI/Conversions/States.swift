@@ -33,9 +33,9 @@ package enum ProxyState: String, Sendable {
     case running, unused, failed
 }
 
-/// What happens to a volume that is copied, or to its replica.
+/// A step of a volume copy or move.
 package enum VolumeStep: String, Sendable {
-    case pulling, stopping, copying, copied, starting
+    case pulling, copying, stopping, finishing, copied, starting
 }
 
 extension RuntimeReplicaStatus {

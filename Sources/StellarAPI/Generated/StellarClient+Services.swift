@@ -706,16 +706,6 @@ extension StellarClient {
             try await client.call(StellarMethods.PeerNode.volumeSizes, request)
         }
 
-        /// For a move: copies a volume of another node to the called node.
-        package func takeVolume(_ request: PeerNodeTakeVolumeRequest, _ body: (VolumeCopyResponse) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.PeerNode.takeVolume, request, body)
-        }
-
-        /// For a move: reads a volume as a tar archive. Refused while a container has it; none starts with it before the end.
-        package func packVolume(_ request: PeerNodePackVolumeRequest, _ body: (VolumeBackupResponse) async throws -> Void) async throws {
-            try await client.stream(StellarMethods.PeerNode.packVolume, request, body)
-        }
-
         /// To the called node's subscribers.
         package func deliver(_ request: EventsMessage) async throws {
             try await client.send(StellarMethods.PeerNode.deliver, request)
@@ -737,6 +727,29 @@ extension StellarClient {
         /// How far the answering node has what another one wrote.
         package func seen(_ request: PeerSeenRequest) async throws -> PeerSeenResponse {
             try await client.call(StellarMethods.PeerStore.seen, request)
+        }
+    }
+
+    /// The methods of `io.stellar.peer.v1.Volumes`.
+    package var peerVolumes: PeerVolumes { .init(client: self) }
+
+    /// A client of `io.stellar.peer.v1.Volumes`.
+    package struct PeerVolumes: Sendable {
+        let client: StellarClient
+
+        /// Changes, copies or moves the called node's volumes. This can take hours. The last message is the outcome.
+        package func perform(_ request: PeerVolumeRequest, _ body: (PeerVolumeEvent) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.PeerVolumes.perform, request, body)
+        }
+
+        /// Identifies the copy that the called node already has of an incoming volume.
+        package func snapshot(_ request: PeerVolumeTransfer) async throws -> PeerVolumeSnapshotResponse {
+            try await client.call(StellarMethods.PeerVolumes.snapshot, request)
+        }
+
+        /// Runs one step of an incoming transfer. The streams are the standard input and output of rsync.
+        package func receive<Result: Sendable>(_ body: (RPCTypedCall<PeerVolumeReceiveRequest, PeerVolumeReceiveResponse>) async throws -> Result) async throws -> Result {
+            try await client.withCall(StellarMethods.PeerVolumes.receive, body)
         }
     }
 
@@ -841,30 +854,49 @@ extension StellarClient {
     public struct Volumes: Sendable {
         let client: StellarClient
 
-        /// Calls `List`.
+        /// Lists volumes with their copies, or the contents of the trash.
         public func list(_ request: VolumeListRequest) async throws -> VolumeListResponse {
             try await client.call(StellarMethods.Volumes.list, request)
         }
 
-        /// Makes an empty volume, which its replica will use.
-        public func create(_ request: VolumeCreateRequest) async throws {
-            try await client.send(StellarMethods.Volumes.create, request)
+        /// Creates an empty volume. Replicas that use it will run on its node.
+        public func create(_ request: VolumeCreateRequest) async throws -> VolumeOutcome {
+            try await client.call(StellarMethods.Volumes.create, request)
         }
 
-        /// Calls `Delete`.
-        public func delete(_ request: VolumeDeleteRequest) async throws {
-            try await client.send(StellarMethods.Volumes.delete, request)
+        /// Moves a volume to the trash. Fails while a replica uses it.
+        public func delete(_ request: VolumeDeleteRequest) async throws -> VolumeOutcome {
+            try await client.call(StellarMethods.Volumes.delete, request)
         }
 
-        /// Copies the volumes of a replica to another node. What that has of them is replaced at the end.
+        /// Makes data in the trash the primary of its volume.
+        public func undelete(_ request: VolumeUndeleteRequest) async throws -> VolumeOutcome {
+            try await client.call(StellarMethods.Volumes.undelete, request)
+        }
+
+        /// Renames a volume within its app. Fails while a replica uses it.
+        public func rename(_ request: VolumeRenameRequest) async throws -> VolumeOutcome {
+            try await client.call(StellarMethods.Volumes.rename, request)
+        }
+
+        /// Creates or updates a copy on another node. The replicas are frozen while the last changes are sent.
         public func copy(_ request: VolumeCopyRequest, _ body: (VolumeCopyResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Volumes.copy, request, body)
         }
 
-        /// Stops a replica, copies its volumes to another node, and starts it there. If anything of it fails, the replica starts where it
-        /// was.
+        /// Moves volumes and their replicas to another node. The replicas are stopped while the last changes are sent.
         public func move(_ request: VolumeCopyRequest, _ body: (VolumeCopyResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Volumes.move, request, body)
+        }
+
+        /// Makes a copy the primary. The volume continues without the writes that the copy lacks.
+        public func promote(_ request: VolumeReplaceRequest) async throws -> VolumeOutcome {
+            try await client.call(StellarMethods.Volumes.promote, request)
+        }
+
+        /// Replaces the primary with an empty directory.
+        public func reset(_ request: VolumeReplaceRequest) async throws -> VolumeOutcome {
+            try await client.call(StellarMethods.Volumes.reset, request)
         }
 
         /// Reads a volume as a tar archive.
@@ -872,7 +904,7 @@ extension StellarClient {
             try await client.stream(StellarMethods.Volumes.backup, request, body)
         }
 
-        /// Replaces the content of a volume by that of a tar archive. The first request is the start.
+        /// Replaces the data of an existing volume with a tar archive, which may be compressed with gzip or zstd.
         public func restore<Result: Sendable>(_ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Volumes.restore, body)
         }

@@ -191,8 +191,6 @@ public enum StellarMethods {
         package static let switchToSecured = RPCMethod(serviceName, "SwitchToSecured")
         package static let usage = RPCMethod(serviceName, "Usage")
         package static let volumeSizes = RPCMethod(serviceName, "VolumeSizes")
-        package static let takeVolume = RPCMethod(serviceName, "TakeVolume")
-        package static let packVolume = RPCMethod(serviceName, "PackVolume")
         package static let deliver = RPCMethod(serviceName, "Deliver")
     }
 
@@ -202,6 +200,15 @@ public enum StellarMethods {
         package static let serviceName = "io.stellar.peer.v1.Store"
         package static let exchange = RPCMethod(serviceName, "Exchange")
         package static let seen = RPCMethod(serviceName, "Seen")
+    }
+
+    /// `io.stellar.peer.v1.Volumes`.
+    package enum PeerVolumes {
+        package static let packageName = "io.stellar.peer.v1"
+        package static let serviceName = "io.stellar.peer.v1.Volumes"
+        package static let perform = RPCMethod(serviceName, "Perform")
+        package static let snapshot = RPCMethod(serviceName, "Snapshot")
+        package static let receive = RPCMethod(serviceName, "Receive")
     }
 
     /// `stellar.services.proxy.v1.Proxy`.
@@ -250,8 +257,12 @@ public enum StellarMethods {
         public static let list = RPCMethod(serviceName, "List")
         public static let create = RPCMethod(serviceName, "Create")
         public static let delete = RPCMethod(serviceName, "Delete")
+        public static let undelete = RPCMethod(serviceName, "Undelete")
+        public static let rename = RPCMethod(serviceName, "Rename")
         public static let copy = RPCMethod(serviceName, "Copy")
         public static let move = RPCMethod(serviceName, "Move")
+        public static let promote = RPCMethod(serviceName, "Promote")
+        public static let reset = RPCMethod(serviceName, "Reset")
         public static let backup = RPCMethod(serviceName, "Backup")
         public static let restore = RPCMethod(serviceName, "Restore")
     }

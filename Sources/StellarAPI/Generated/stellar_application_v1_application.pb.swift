@@ -63,6 +63,9 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Changes an app that exists without a deploy: tags keep their digests, and finished jobs do not run again.
   public var keepImages: Bool = false
 
+  /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
+  public var allowEmptyVolumes: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -352,6 +355,9 @@ public nonisolated struct ApplicationRollbackRequest: Sendable {
   /// Of a Version; empty is the one before the current one.
   public var version: String = String()
 
+  /// As in CreateRequest.
+  public var allowEmptyVolumes: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -614,7 +620,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -627,6 +633,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.services) }()
       case 100: try { try decoder.decodeSingularBoolField(value: &self.keepImages) }()
       case 101: try { try decoder.decodeSingularStringField(value: &self.spec) }()
+      case 102: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
       default: break
       }
     }
@@ -648,6 +655,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if !self.spec.isEmpty {
       try visitor.visitSingularStringField(value: self.spec, fieldNumber: 101)
     }
+    if self.allowEmptyVolumes != false {
+      try visitor.visitSingularBoolField(value: self.allowEmptyVolumes, fieldNumber: 102)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -657,6 +667,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.services != rhs.services {return false}
     if lhs.spec != rhs.spec {return false}
     if lhs.keepImages != rhs.keepImages {return false}
+    if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1110,7 +1121,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RollbackRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}version\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}version\0\u{3}allow_empty_volumes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1120,6 +1131,7 @@ nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftPr
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.version) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
       default: break
       }
     }
@@ -1132,12 +1144,16 @@ nonisolated extension ApplicationRollbackRequest: SwiftProtobuf.Message, SwiftPr
     if !self.version.isEmpty {
       try visitor.visitSingularStringField(value: self.version, fieldNumber: 2)
     }
+    if self.allowEmptyVolumes != false {
+      try visitor.visitSingularBoolField(value: self.allowEmptyVolumes, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationRollbackRequest, rhs: ApplicationRollbackRequest) -> Bool {
     if lhs.name != rhs.name {return false}
     if lhs.version != rhs.version {return false}
+    if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -261,6 +261,12 @@ public nonisolated struct ClusterHealthResponse: Sendable {
 
   public var nodes: [ClusterNodeHealth] = []
 
+  /// Problems that belong to no single node, such as a volume without a usable primary. The cluster is not healthy if there are any.
+  public var problems: [String] = []
+
+  /// Diverged volume data and overdue standby copies.
+  public var warnings: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1028,6 +1034,9 @@ public nonisolated struct ClusterScheduledReplica: Sendable {
   /// The last report of its new node, or why the replica does not move.
   public var status: String = String()
 
+  /// It belongs to a global service, so a drained node keeps it.
+  public var global: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1441,7 +1450,7 @@ nonisolated extension ClusterHealthRequest.Detail: SwiftProtobuf._ProtoNameProvi
 
 nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".HealthResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}nodes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}nodes\0\u{2}c\u{1}problems\0\u{1}warnings\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1450,6 +1459,8 @@ nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobu
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.nodes) }()
+      case 100: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
+      case 101: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       default: break
       }
     }
@@ -1459,11 +1470,19 @@ nonisolated extension ClusterHealthResponse: SwiftProtobuf.Message, SwiftProtobu
     if !self.nodes.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.nodes, fieldNumber: 1)
     }
+    if !self.problems.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.problems, fieldNumber: 100)
+    }
+    if !self.warnings.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 101)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ClusterHealthResponse, rhs: ClusterHealthResponse) -> Bool {
     if lhs.nodes != rhs.nodes {return false}
+    if lhs.problems != rhs.problems {return false}
+    if lhs.warnings != rhs.warnings {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -2719,7 +2738,7 @@ nonisolated extension ClusterScheduleResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ClusterScheduledReplica: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ScheduledReplica"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}target\0\u{3}stays_because\0\u{1}status\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}target\0\u{3}stays_because\0\u{1}status\0\u{1}global\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -2731,6 +2750,7 @@ nonisolated extension ClusterScheduledReplica: SwiftProtobuf.Message, SwiftProto
       case 2: try { try decoder.decodeSingularStringField(value: &self.target) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.staysBecause) }()
       case 4: try { try decoder.decodeSingularStringField(value: &self.status) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.global) }()
       default: break
       }
     }
@@ -2749,6 +2769,9 @@ nonisolated extension ClusterScheduledReplica: SwiftProtobuf.Message, SwiftProto
     if !self.status.isEmpty {
       try visitor.visitSingularStringField(value: self.status, fieldNumber: 4)
     }
+    if self.global != false {
+      try visitor.visitSingularBoolField(value: self.global, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -2757,6 +2780,7 @@ nonisolated extension ClusterScheduledReplica: SwiftProtobuf.Message, SwiftProto
     if lhs.target != rhs.target {return false}
     if lhs.staysBecause != rhs.staysBecause {return false}
     if lhs.status != rhs.status {return false}
+    if lhs.global != rhs.global {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -287,14 +287,26 @@ public nonisolated struct PeerAppOutcome: Sendable {
   /// The node's latest status records for the app's replicas.
   public var statuses: [PeerAppRecord] = []
 
-  /// Of the images that the node was to prepare: those that declare volumes.
-  public var imagesWithVolumes: [String] = []
+  /// The paths that each pulled image declares as volumes.
+  public var imageVolumes: Dictionary<String,PeerAppPaths> = [:]
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
   fileprivate var _superseded: PeerAppWrite? = nil
+}
+
+public nonisolated struct PeerAppPaths: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  public var paths: [String] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
 }
 
 public nonisolated struct PeerAppFailure: Sendable {
@@ -776,7 +788,7 @@ nonisolated extension PeerAppEvent: SwiftProtobuf.Message, SwiftProtobuf._Messag
 
 nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".AppOutcome"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{4}\u{2}images_with_volumes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}failures\0\u{1}superseded\0\u{1}statuses\0\u{4}\u{3}image_volumes\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -787,7 +799,7 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.failures) }()
       case 2: try { try decoder.decodeSingularMessageField(value: &self._superseded) }()
       case 3: try { try decoder.decodeRepeatedMessageField(value: &self.statuses) }()
-      case 5: try { try decoder.decodeRepeatedStringField(value: &self.imagesWithVolumes) }()
+      case 6: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: &self.imageVolumes) }()
       default: break
       }
     }
@@ -807,8 +819,8 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if !self.statuses.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.statuses, fieldNumber: 3)
     }
-    if !self.imagesWithVolumes.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.imagesWithVolumes, fieldNumber: 5)
+    if !self.imageVolumes.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMessageMap<SwiftProtobuf.ProtobufString,PeerAppPaths>.self, value: self.imageVolumes, fieldNumber: 6)
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -817,7 +829,37 @@ nonisolated extension PeerAppOutcome: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if lhs.failures != rhs.failures {return false}
     if lhs._superseded != rhs._superseded {return false}
     if lhs.statuses != rhs.statuses {return false}
-    if lhs.imagesWithVolumes != rhs.imagesWithVolumes {return false}
+    if lhs.imageVolumes != rhs.imageVolumes {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension PeerAppPaths: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".AppPaths"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}paths\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedStringField(value: &self.paths) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.paths.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.paths, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: PeerAppPaths, rhs: PeerAppPaths) -> Bool {
+    if lhs.paths != rhs.paths {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

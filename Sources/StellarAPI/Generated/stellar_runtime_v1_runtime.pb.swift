@@ -542,6 +542,12 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   /// Clears the value of `movedAt`. Subsequent reads from it will return its default value.
   public mutating func clearMovedAt() {_uniqueStorage()._movedAt = nil}
 
+  /// For each volume that the replica waits for: why, and what an operator can do. `reason` repeats these texts.
+  public var volumeProblems: [String] {
+    get {_storage._volumeProblems}
+    set {_uniqueStorage()._volumeProblems = newValue}
+  }
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1496,7 +1502,7 @@ nonisolated extension RuntimePlacementPreference: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ReplicaStatus"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}state\0\u{1}address\0\u{1}pid\0\u{3}started_at\0\u{1}restarts\0\u{1}reason\0\u{3}node_status\0\u{3}node_last_seen\0\u{1}health\0\u{3}health_reason\0\u{1}former\0\u{3}moved_from\0\u{3}moved_because\0\u{3}moved_at\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}state\0\u{1}address\0\u{1}pid\0\u{3}started_at\0\u{1}restarts\0\u{1}reason\0\u{3}node_status\0\u{3}node_last_seen\0\u{1}health\0\u{3}health_reason\0\u{1}former\0\u{3}moved_from\0\u{3}moved_because\0\u{3}moved_at\0\u{3}volume_problems\0")
 
   fileprivate class _StorageClass {
     var _state: String = String()
@@ -1513,6 +1519,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
     var _movedFrom: String = String()
     var _movedBecause: String = String()
     var _movedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+    var _volumeProblems: [String] = []
 
       // This property is used as the initial default value for new instances of the type.
       // The type itself is protecting the reference to its storage via CoW semantics.
@@ -1537,6 +1544,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
       _movedFrom = source._movedFrom
       _movedBecause = source._movedBecause
       _movedAt = source._movedAt
+      _volumeProblems = source._volumeProblems
     }
   }
 
@@ -1569,6 +1577,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
         case 12: try { try decoder.decodeSingularStringField(value: &_storage._movedFrom) }()
         case 13: try { try decoder.decodeSingularStringField(value: &_storage._movedBecause) }()
         case 14: try { try decoder.decodeSingularMessageField(value: &_storage._movedAt) }()
+        case 15: try { try decoder.decodeRepeatedStringField(value: &_storage._volumeProblems) }()
         default: break
         }
       }
@@ -1623,6 +1632,9 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
       try { if let v = _storage._movedAt {
         try visitor.visitSingularMessageField(value: v, fieldNumber: 14)
       } }()
+      if !_storage._volumeProblems.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._volumeProblems, fieldNumber: 15)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
@@ -1646,6 +1658,7 @@ nonisolated extension RuntimeReplicaStatus: SwiftProtobuf.Message, SwiftProtobuf
         if _storage._movedFrom != rhs_storage._movedFrom {return false}
         if _storage._movedBecause != rhs_storage._movedBecause {return false}
         if _storage._movedAt != rhs_storage._movedAt {return false}
+        if _storage._volumeProblems != rhs_storage._volumeProblems {return false}
         return true
       }
       if !storagesAreEqual {return false}

@@ -8,7 +8,10 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Folders in which replicas keep their data. Any node takes these calls, and passes them on to the nodes of the volumes.
+/// Volumes: directories that outlive containers. Any node accepts these calls and forwards them to the node that has the data.
+///
+/// A `name` is a volume (`shop.data`, `shop.db.0.data`), or an app, service or replica, which stands for its volumes. Names are at
+/// most 512 bytes long.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -27,19 +30,42 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The result of a command.
+public nonisolated struct VolumeOutcome: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The full names of the volumes that were affected.
+  public var volumes: [String] = []
+
+  /// The node that has the data now. After a delete: each node whose data went to the trash.
+  public var nodes: [String] = []
+
+  /// Warnings and hints for the user.
+  public var notes: [String] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
 public nonisolated struct VolumeListRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Each app, app.service, app.service.replica or app.service.replica.volume; none is all.
+  /// At most 1000. Empty lists all volumes.
   public var names: [String] = []
 
-  /// Only those of this node; empty is all nodes.
+  /// Lists only the data of this node. Empty lists all nodes.
   public var node: String = String()
 
-  /// Measures them, which takes time.
+  /// Measures the size of the data, which can take minutes.
   public var measure: Bool = false
+
+  /// Lists the trash instead.
+  public var trash: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -53,26 +79,39 @@ public nonisolated struct VolumeListResponse: Sendable {
 
   public var volumes: [VolumeVolume] = []
 
-  /// Nodes that did not say how large theirs are, each with the reason.
+  /// The nodes that could not measure their volumes, each with the reason.
   public var missing: [String] = []
+
+  /// For each listed volume that has no usable primary: why, and what an operator can do.
+  public var problems: [String] = []
+
+  /// Diverged data and overdue standby copies.
+  public var warnings: [String] = []
+
+  /// Newest first.
+  public var trash: [VolumeTrashItem] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 }
 
+/// The data that one node has, or should have, of a volume.
 public nonisolated struct VolumeVolume: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// app.service.replica.volume
+  /// APP.VOLUME or APP.SERVICE.REPLICA.VOLUME.
   public var id: String = String()
 
   public var node: String = String()
 
-  public var use: VolumeVolume.Use = .unused
+  public var role: VolumeVolume.Role = .primary
 
+  public var use: VolumeVolume.Use = .unknown
+
+  /// Absent if the node has no data.
   public var createdAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_createdAt = newValue}
@@ -82,17 +121,17 @@ public nonisolated struct VolumeVolume: Sendable {
   /// Clears the value of `createdAt`. Subsequent reads from it will return its default value.
   public mutating func clearCreatedAt() {self._createdAt = nil}
 
-  /// When its replica last started with it; absent: never.
-  public var usedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
-    get {_usedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
-    set {_usedAt = newValue}
+  /// The time of the newest data. Absent for a primary.
+  public var updatedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_updatedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_updatedAt = newValue}
   }
-  /// Returns true if `usedAt` has been explicitly set.
-  public var hasUsedAt: Bool {self._usedAt != nil}
-  /// Clears the value of `usedAt`. Subsequent reads from it will return its default value.
-  public mutating func clearUsedAt() {self._usedAt = nil}
+  /// Returns true if `updatedAt` has been explicitly set.
+  public var hasUpdatedAt: Bool {self._updatedAt != nil}
+  /// Clears the value of `updatedAt`. Subsequent reads from it will return its default value.
+  public mutating func clearUpdatedAt() {self._updatedAt = nil}
 
-  /// Bytes on the disk; absent where it was not measured.
+  /// In bytes. Absent if it is not known.
   public var size: UInt64 {
     get {_size ?? 0}
     set {_size = newValue}
@@ -102,55 +141,126 @@ public nonisolated struct VolumeVolume: Sendable {
   /// Clears the value of `size`. Subsequent reads from it will return its default value.
   public mutating func clearSize() {self._size = nil}
 
+  /// A global service has the volume, so it cannot move.
+  public var global: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
-  /// What a volume is there for.
-  public nonisolated enum Use: SwiftProtobuf.Enum, Swift.CaseIterable {
+  public nonisolated enum Role: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
 
-    /// No app has it now.
-    case unused // = 0
+    /// The data that replicas use.
+    case primary // = 0
 
-    /// Its replica uses it.
-    case inUse // = 1
+    /// An earlier state of the primary.
+    case copy // = 1
 
-    /// Its replica uses the one on another node.
-    case copy // = 2
+    /// Data that may contain writes that the primary lacks.
+    case diverged // = 2
 
-    /// Its service has no such replica now: it is stopped, or has fewer.
-    case stopped // = 3
+    /// The node should have the primary, but it is not on its disk.
+    case missing // = 3
+
+    /// The primary is on a node that is down, cut off or forgotten.
+    case unreachable // = 4
+
+    /// One of several primaries, after a network partition.
+    case conflict // = 5
+
+    /// The node creates the volume when its first replica starts.
+    case new // = 6
     case UNRECOGNIZED(Int)
 
     public init() {
-      self = .unused
+      self = .primary
     }
 
     public init?(rawValue: Int) {
       switch rawValue {
-      case 0: self = .unused
-      case 1: self = .inUse
-      case 2: self = .copy
-      case 3: self = .stopped
+      case 0: self = .primary
+      case 1: self = .copy
+      case 2: self = .diverged
+      case 3: self = .missing
+      case 4: self = .unreachable
+      case 5: self = .conflict
+      case 6: self = .new
       default: self = .UNRECOGNIZED(rawValue)
       }
     }
 
     public var rawValue: Int {
       switch self {
-      case .unused: return 0
+      case .primary: return 0
+      case .copy: return 1
+      case .diverged: return 2
+      case .missing: return 3
+      case .unreachable: return 4
+      case .conflict: return 5
+      case .new: return 6
+      case .UNRECOGNIZED(let i): return i
+      }
+    }
+
+    // The compiler won't synthesize support with the UNRECOGNIZED case.
+    public static let allCases: [VolumeVolume.Role] = [
+      .primary,
+      .copy,
+      .diverged,
+      .missing,
+      .unreachable,
+      .conflict,
+      .new,
+    ]
+
+  }
+
+  /// Whether the app needs the volume. This is the same for all nodes.
+  public nonisolated enum Use: SwiftProtobuf.Enum, Swift.CaseIterable {
+    public typealias RawValue = Int
+
+    /// The contacted node has not synced yet, or cannot decode the app.
+    case unknown // = 0
+
+    /// A replica mounts it.
+    case inUse // = 1
+
+    /// A service has it, but is stopped or scaled down.
+    case stopped // = 2
+
+    /// No service has it.
+    case unused // = 3
+    case UNRECOGNIZED(Int)
+
+    public init() {
+      self = .unknown
+    }
+
+    public init?(rawValue: Int) {
+      switch rawValue {
+      case 0: self = .unknown
+      case 1: self = .inUse
+      case 2: self = .stopped
+      case 3: self = .unused
+      default: self = .UNRECOGNIZED(rawValue)
+      }
+    }
+
+    public var rawValue: Int {
+      switch self {
+      case .unknown: return 0
       case .inUse: return 1
-      case .copy: return 2
-      case .stopped: return 3
+      case .stopped: return 2
+      case .unused: return 3
       case .UNRECOGNIZED(let i): return i
       }
     }
 
     // The compiler won't synthesize support with the UNRECOGNIZED case.
     public static let allCases: [VolumeVolume.Use] = [
-      .unused,
+      .unknown,
       .inUse,
-      .copy,
       .stopped,
+      .unused,
     ]
 
   }
@@ -158,8 +268,50 @@ public nonisolated struct VolumeVolume: Sendable {
   public init() {}
 
   fileprivate var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
-  fileprivate var _usedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _updatedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
   fileprivate var _size: UInt64? = nil
+}
+
+/// Data that Undelete can bring back.
+public nonisolated struct VolumeTrashItem: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  public var id: String = String()
+
+  public var volume: String = String()
+
+  public var node: String = String()
+
+  /// deleted, replaced or moved.
+  public var reason: String = String()
+
+  public var trashedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_trashedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_trashedAt = newValue}
+  }
+  /// Returns true if `trashedAt` has been explicitly set.
+  public var hasTrashedAt: Bool {self._trashedAt != nil}
+  /// Clears the value of `trashedAt`. Subsequent reads from it will return its default value.
+  public mutating func clearTrashedAt() {self._trashedAt = nil}
+
+  /// The time of the newest data.
+  public var updatedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
+    get {_updatedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_updatedAt = newValue}
+  }
+  /// Returns true if `updatedAt` has been explicitly set.
+  public var hasUpdatedAt: Bool {self._updatedAt != nil}
+  /// Clears the value of `updatedAt`. Subsequent reads from it will return its default value.
+  public mutating func clearUpdatedAt() {self._updatedAt = nil}
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+
+  fileprivate var _trashedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+  fileprivate var _updatedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
 public nonisolated struct VolumeCreateRequest: Sendable {
@@ -167,9 +319,10 @@ public nonisolated struct VolumeCreateRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var id: String = String()
+  /// The full name of the volume.
+  public var name: String = String()
 
-  /// Empty is the called node.
+  /// Empty means the contacted node.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -182,10 +335,64 @@ public nonisolated struct VolumeDeleteRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var id: String = String()
+  /// The full name of the volume.
+  public var name: String = String()
 
-  /// Empty is its only node.
+  /// Deletes only this node's data. Empty deletes the volume and all of its copies.
   public var node: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+public nonisolated struct VolumeUndeleteRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// The full name of the volume.
+  public var name: String = String()
+
+  /// The id of a TrashItem. Empty means the volume's newest item.
+  public var item: String = String()
+
+  /// Required if the volume exists, because its data is replaced.
+  public var confirmed: Bool = false
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+public nonisolated struct VolumeRenameRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  public var name: String = String()
+
+  /// A full name in the same app. For a shared volume, the part after the app is enough.
+  public var newName: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+public nonisolated struct VolumeReplaceRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  public var name: String = String()
+
+  /// The node that gets the primary. If it is empty, Promote takes the newest reachable copy, and Reset keeps the node if it is
+  /// reachable.
+  public var node: String = String()
+
+  /// Without this, the call fails with a message that says what would be lost.
+  public var confirmed: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -197,10 +404,9 @@ public nonisolated struct VolumeCopyRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// A replica, or a service with one.
   public var name: String = String()
 
-  /// The node to copy to.
+  /// The target. For Move, empty lets the scheduler choose.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -213,18 +419,30 @@ public nonisolated struct VolumeCopyResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// What happens now: stopping, copying, starting.
+  /// pulling, copying, stopping, finishing, copied or starting. Empty in the last response.
   public var step: String = String()
 
-  /// The volume that is copied.
+  /// The volume that is being copied.
   public var volume: String = String()
 
-  /// Bytes of it so far, as an archive.
+  /// The bytes sent so far in this step. For `copied`: the size of the volume.
   public var bytes: UInt64 = 0
+
+  /// Only in the last response.
+  public var outcome: VolumeOutcome {
+    get {_outcome ?? VolumeOutcome()}
+    set {_outcome = newValue}
+  }
+  /// Returns true if `outcome` has been explicitly set.
+  public var hasOutcome: Bool {self._outcome != nil}
+  /// Clears the value of `outcome`. Subsequent reads from it will return its default value.
+  public mutating func clearOutcome() {self._outcome = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+
+  fileprivate var _outcome: VolumeOutcome? = nil
 }
 
 public nonisolated struct VolumeBackupRequest: Sendable {
@@ -232,9 +450,10 @@ public nonisolated struct VolumeBackupRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var id: String = String()
+  /// Must stand for one volume.
+  public var name: String = String()
 
-  /// Empty is the node whose volume its replica uses, or used last.
+  /// Reads this node's data. Empty reads the primary.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -257,7 +476,7 @@ public nonisolated struct VolumeBackupResponse: Sendable {
     set {content = .data(newValue)}
   }
 
-  /// Of all data, as the last response: sha256:…
+  /// The last response: the checksum of all data, as sha256:….
   public var digest: String {
     get {
       if case .digest(let v)? = content {return v}
@@ -270,7 +489,7 @@ public nonisolated struct VolumeBackupResponse: Sendable {
 
   public nonisolated enum OneOf_Content: Equatable, Sendable {
     case data(Data)
-    /// Of all data, as the last response: sha256:…
+    /// The last response: the checksum of all data, as sha256:….
     case digest(String)
 
   }
@@ -283,9 +502,10 @@ public nonisolated struct VolumeRestoreStart: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var id: String = String()
+  /// Must stand for one volume.
+  public var name: String = String()
 
-  /// As in BackupRequest; of a volume that does not exist, the called node.
+  /// The node that gets the primary if it is missing or unreachable. Empty means the primary's node.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -300,6 +520,7 @@ public nonisolated struct VolumeRestoreRequest: Sendable {
 
   public var content: VolumeRestoreRequest.OneOf_Content? = nil
 
+  /// The first request.
   public var start: VolumeRestoreStart {
     get {
       if case .start(let v)? = content {return v}
@@ -316,7 +537,7 @@ public nonisolated struct VolumeRestoreRequest: Sendable {
     set {content = .data(newValue)}
   }
 
-  /// Of all data, or empty, as the last request: without it, nothing is replaced.
+  /// The last request: the checksum of all data, or empty. Nothing is replaced without this request.
   public var digest: String {
     get {
       if case .digest(let v)? = content {return v}
@@ -328,9 +549,10 @@ public nonisolated struct VolumeRestoreRequest: Sendable {
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum OneOf_Content: Equatable, Sendable {
+    /// The first request.
     case start(VolumeRestoreStart)
     case data(Data)
-    /// Of all data, or empty, as the last request: without it, nothing is replaced.
+    /// The last request: the checksum of all data, or empty. Nothing is replaced without this request.
     case digest(String)
 
   }
@@ -343,21 +565,69 @@ public nonisolated struct VolumeRestoreResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Where the volume is now.
-  public var node: String = String()
+  public var outcome: VolumeOutcome {
+    get {_outcome ?? VolumeOutcome()}
+    set {_outcome = newValue}
+  }
+  /// Returns true if `outcome` has been explicitly set.
+  public var hasOutcome: Bool {self._outcome != nil}
+  /// Clears the value of `outcome`. Subsequent reads from it will return its default value.
+  public mutating func clearOutcome() {self._outcome = nil}
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
+
+  fileprivate var _outcome: VolumeOutcome? = nil
 }
 
 // MARK: - Code below here is support for the SwiftProtobuf runtime.
 
 fileprivate nonisolated let _protobuf_package = "stellar.services.volume.v1"
 
+nonisolated extension VolumeOutcome: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Outcome"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volumes\0\u{1}nodes\0\u{1}notes\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeRepeatedStringField(value: &self.volumes) }()
+      case 2: try { try decoder.decodeRepeatedStringField(value: &self.nodes) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.notes) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.volumes.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.volumes, fieldNumber: 1)
+    }
+    if !self.nodes.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.nodes, fieldNumber: 2)
+    }
+    if !self.notes.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.notes, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: VolumeOutcome, rhs: VolumeOutcome) -> Bool {
+    if lhs.volumes != rhs.volumes {return false}
+    if lhs.nodes != rhs.nodes {return false}
+    if lhs.notes != rhs.notes {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
 nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}names\0\u{1}node\0\u{1}measure\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}names\0\u{1}node\0\u{1}measure\0\u{1}trash\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -368,6 +638,7 @@ nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._M
       case 1: try { try decoder.decodeRepeatedStringField(value: &self.names) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       case 3: try { try decoder.decodeSingularBoolField(value: &self.measure) }()
+      case 4: try { try decoder.decodeSingularBoolField(value: &self.trash) }()
       default: break
       }
     }
@@ -383,6 +654,9 @@ nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if self.measure != false {
       try visitor.visitSingularBoolField(value: self.measure, fieldNumber: 3)
     }
+    if self.trash != false {
+      try visitor.visitSingularBoolField(value: self.trash, fieldNumber: 4)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -390,6 +664,7 @@ nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._M
     if lhs.names != rhs.names {return false}
     if lhs.node != rhs.node {return false}
     if lhs.measure != rhs.measure {return false}
+    if lhs.trash != rhs.trash {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -397,7 +672,7 @@ nonisolated extension VolumeListRequest: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension VolumeListResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".ListResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volumes\0\u{1}missing\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}volumes\0\u{1}missing\0\u{1}problems\0\u{1}warnings\0\u{1}trash\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -407,6 +682,9 @@ nonisolated extension VolumeListResponse: SwiftProtobuf.Message, SwiftProtobuf._
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.volumes) }()
       case 2: try { try decoder.decodeRepeatedStringField(value: &self.missing) }()
+      case 3: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
+      case 4: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
+      case 5: try { try decoder.decodeRepeatedMessageField(value: &self.trash) }()
       default: break
       }
     }
@@ -419,12 +697,24 @@ nonisolated extension VolumeListResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.missing.isEmpty {
       try visitor.visitRepeatedStringField(value: self.missing, fieldNumber: 2)
     }
+    if !self.problems.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.problems, fieldNumber: 3)
+    }
+    if !self.warnings.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.warnings, fieldNumber: 4)
+    }
+    if !self.trash.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.trash, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: VolumeListResponse, rhs: VolumeListResponse) -> Bool {
     if lhs.volumes != rhs.volumes {return false}
     if lhs.missing != rhs.missing {return false}
+    if lhs.problems != rhs.problems {return false}
+    if lhs.warnings != rhs.warnings {return false}
+    if lhs.trash != rhs.trash {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -432,7 +722,7 @@ nonisolated extension VolumeListResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Volume"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0\u{1}use\0\u{3}created_at\0\u{3}used_at\0\u{1}size\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0\u{1}role\0\u{1}use\0\u{3}created_at\0\u{3}updated_at\0\u{1}size\0\u{1}global\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -442,10 +732,12 @@ nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._Messag
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
-      case 3: try { try decoder.decodeSingularEnumField(value: &self.use) }()
-      case 4: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
-      case 5: try { try decoder.decodeSingularMessageField(value: &self._usedAt) }()
-      case 6: try { try decoder.decodeSingularUInt64Field(value: &self._size) }()
+      case 3: try { try decoder.decodeSingularEnumField(value: &self.role) }()
+      case 4: try { try decoder.decodeSingularEnumField(value: &self.use) }()
+      case 5: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
+      case 6: try { try decoder.decodeSingularMessageField(value: &self._updatedAt) }()
+      case 7: try { try decoder.decodeSingularUInt64Field(value: &self._size) }()
+      case 8: try { try decoder.decodeSingularBoolField(value: &self.global) }()
       default: break
       }
     }
@@ -462,40 +754,52 @@ nonisolated extension VolumeVolume: SwiftProtobuf.Message, SwiftProtobuf._Messag
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
     }
-    if self.use != .unused {
-      try visitor.visitSingularEnumField(value: self.use, fieldNumber: 3)
+    if self.role != .primary {
+      try visitor.visitSingularEnumField(value: self.role, fieldNumber: 3)
+    }
+    if self.use != .unknown {
+      try visitor.visitSingularEnumField(value: self.use, fieldNumber: 4)
     }
     try { if let v = self._createdAt {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
-    } }()
-    try { if let v = self._usedAt {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
     } }()
-    try { if let v = self._size {
-      try visitor.visitSingularUInt64Field(value: v, fieldNumber: 6)
+    try { if let v = self._updatedAt {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
     } }()
+    try { if let v = self._size {
+      try visitor.visitSingularUInt64Field(value: v, fieldNumber: 7)
+    } }()
+    if self.global != false {
+      try visitor.visitSingularBoolField(value: self.global, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: VolumeVolume, rhs: VolumeVolume) -> Bool {
     if lhs.id != rhs.id {return false}
     if lhs.node != rhs.node {return false}
+    if lhs.role != rhs.role {return false}
     if lhs.use != rhs.use {return false}
     if lhs._createdAt != rhs._createdAt {return false}
-    if lhs._usedAt != rhs._usedAt {return false}
+    if lhs._updatedAt != rhs._updatedAt {return false}
     if lhs._size != rhs._size {return false}
+    if lhs.global != rhs.global {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
 }
 
-nonisolated extension VolumeVolume.Use: SwiftProtobuf._ProtoNameProviding {
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNUSED\0\u{1}IN_USE\0\u{1}COPY\0\u{1}STOPPED\0")
+nonisolated extension VolumeVolume.Role: SwiftProtobuf._ProtoNameProviding {
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0PRIMARY\0\u{1}COPY\0\u{1}DIVERGED\0\u{1}MISSING\0\u{1}UNREACHABLE\0\u{1}CONFLICT\0\u{1}NEW\0")
 }
 
-nonisolated extension VolumeCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
-  public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0")
+nonisolated extension VolumeVolume.Use: SwiftProtobuf._ProtoNameProviding {
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}IN_USE\0\u{1}STOPPED\0\u{1}UNUSED\0")
+}
+
+nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".TrashItem"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}volume\0\u{1}node\0\u{1}reason\0\u{3}trashed_at\0\u{3}updated_at\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -504,6 +808,65 @@ nonisolated extension VolumeCreateRequest: SwiftProtobuf.Message, SwiftProtobuf.
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.volume) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.reason) }()
+      case 5: try { try decoder.decodeSingularMessageField(value: &self._trashedAt) }()
+      case 6: try { try decoder.decodeSingularMessageField(value: &self._updatedAt) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    if !self.id.isEmpty {
+      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
+    }
+    if !self.volume.isEmpty {
+      try visitor.visitSingularStringField(value: self.volume, fieldNumber: 2)
+    }
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 3)
+    }
+    if !self.reason.isEmpty {
+      try visitor.visitSingularStringField(value: self.reason, fieldNumber: 4)
+    }
+    try { if let v = self._trashedAt {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 5)
+    } }()
+    try { if let v = self._updatedAt {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
+    } }()
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: VolumeTrashItem, rhs: VolumeTrashItem) -> Bool {
+    if lhs.id != rhs.id {return false}
+    if lhs.volume != rhs.volume {return false}
+    if lhs.node != rhs.node {return false}
+    if lhs.reason != rhs.reason {return false}
+    if lhs._trashedAt != rhs._trashedAt {return false}
+    if lhs._updatedAt != rhs._updatedAt {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension VolumeCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       default: break
       }
@@ -511,8 +874,8 @@ nonisolated extension VolumeCreateRequest: SwiftProtobuf.Message, SwiftProtobuf.
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
@@ -521,7 +884,7 @@ nonisolated extension VolumeCreateRequest: SwiftProtobuf.Message, SwiftProtobuf.
   }
 
   public static func ==(lhs: VolumeCreateRequest, rhs: VolumeCreateRequest) -> Bool {
-    if lhs.id != rhs.id {return false}
+    if lhs.name != rhs.name {return false}
     if lhs.node != rhs.node {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -530,7 +893,7 @@ nonisolated extension VolumeCreateRequest: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".DeleteRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -538,7 +901,7 @@ nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       default: break
       }
@@ -546,8 +909,8 @@ nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
@@ -556,8 +919,123 @@ nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
   }
 
   public static func ==(lhs: VolumeDeleteRequest, rhs: VolumeDeleteRequest) -> Bool {
-    if lhs.id != rhs.id {return false}
+    if lhs.name != rhs.name {return false}
     if lhs.node != rhs.node {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension VolumeUndeleteRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".UndeleteRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}item\0\u{1}confirmed\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.item) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.confirmed) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.item.isEmpty {
+      try visitor.visitSingularStringField(value: self.item, fieldNumber: 2)
+    }
+    if self.confirmed != false {
+      try visitor.visitSingularBoolField(value: self.confirmed, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: VolumeUndeleteRequest, rhs: VolumeUndeleteRequest) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.item != rhs.item {return false}
+    if lhs.confirmed != rhs.confirmed {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension VolumeRenameRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".RenameRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}new_name\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.newName) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.newName.isEmpty {
+      try visitor.visitSingularStringField(value: self.newName, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: VolumeRenameRequest, rhs: VolumeRenameRequest) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.newName != rhs.newName {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension VolumeReplaceRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".ReplaceRequest"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{1}confirmed\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 3: try { try decoder.decodeSingularBoolField(value: &self.confirmed) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.node.isEmpty {
+      try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
+    }
+    if self.confirmed != false {
+      try visitor.visitSingularBoolField(value: self.confirmed, fieldNumber: 3)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: VolumeReplaceRequest, rhs: VolumeReplaceRequest) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.node != rhs.node {return false}
+    if lhs.confirmed != rhs.confirmed {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -565,7 +1043,7 @@ nonisolated extension VolumeDeleteRequest: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension VolumeCopyRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CopyRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0\u{c}\u{3}\u{1}")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -600,7 +1078,7 @@ nonisolated extension VolumeCopyRequest: SwiftProtobuf.Message, SwiftProtobuf._M
 
 nonisolated extension VolumeCopyResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CopyResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}volume\0\u{1}bytes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}step\0\u{1}volume\0\u{1}bytes\0\u{1}outcome\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -611,12 +1089,17 @@ nonisolated extension VolumeCopyResponse: SwiftProtobuf.Message, SwiftProtobuf._
       case 1: try { try decoder.decodeSingularStringField(value: &self.step) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.volume) }()
       case 3: try { try decoder.decodeSingularUInt64Field(value: &self.bytes) }()
+      case 4: try { try decoder.decodeSingularMessageField(value: &self._outcome) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
     if !self.step.isEmpty {
       try visitor.visitSingularStringField(value: self.step, fieldNumber: 1)
     }
@@ -626,6 +1109,9 @@ nonisolated extension VolumeCopyResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if self.bytes != 0 {
       try visitor.visitSingularUInt64Field(value: self.bytes, fieldNumber: 3)
     }
+    try { if let v = self._outcome {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -633,6 +1119,7 @@ nonisolated extension VolumeCopyResponse: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.step != rhs.step {return false}
     if lhs.volume != rhs.volume {return false}
     if lhs.bytes != rhs.bytes {return false}
+    if lhs._outcome != rhs._outcome {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -640,7 +1127,7 @@ nonisolated extension VolumeCopyResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension VolumeBackupRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".BackupRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0\u{c}\u{3}\u{1}")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -648,7 +1135,7 @@ nonisolated extension VolumeBackupRequest: SwiftProtobuf.Message, SwiftProtobuf.
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       default: break
       }
@@ -656,8 +1143,8 @@ nonisolated extension VolumeBackupRequest: SwiftProtobuf.Message, SwiftProtobuf.
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
@@ -666,7 +1153,7 @@ nonisolated extension VolumeBackupRequest: SwiftProtobuf.Message, SwiftProtobuf.
   }
 
   public static func ==(lhs: VolumeBackupRequest, rhs: VolumeBackupRequest) -> Bool {
-    if lhs.id != rhs.id {return false}
+    if lhs.name != rhs.name {return false}
     if lhs.node != rhs.node {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -732,7 +1219,7 @@ nonisolated extension VolumeBackupResponse: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension VolumeRestoreStart: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreStart"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}node\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -740,7 +1227,7 @@ nonisolated extension VolumeRestoreStart: SwiftProtobuf.Message, SwiftProtobuf._
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.id) }()
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
       case 2: try { try decoder.decodeSingularStringField(value: &self.node) }()
       default: break
       }
@@ -748,8 +1235,8 @@ nonisolated extension VolumeRestoreStart: SwiftProtobuf.Message, SwiftProtobuf._
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.id.isEmpty {
-      try visitor.visitSingularStringField(value: self.id, fieldNumber: 1)
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
     }
     if !self.node.isEmpty {
       try visitor.visitSingularStringField(value: self.node, fieldNumber: 2)
@@ -758,7 +1245,7 @@ nonisolated extension VolumeRestoreStart: SwiftProtobuf.Message, SwiftProtobuf._
   }
 
   public static func ==(lhs: VolumeRestoreStart, rhs: VolumeRestoreStart) -> Bool {
-    if lhs.id != rhs.id {return false}
+    if lhs.name != rhs.name {return false}
     if lhs.node != rhs.node {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
@@ -841,7 +1328,7 @@ nonisolated extension VolumeRestoreRequest: SwiftProtobuf.Message, SwiftProtobuf
 
 nonisolated extension VolumeRestoreResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".RestoreResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}node\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}outcome\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -849,21 +1336,25 @@ nonisolated extension VolumeRestoreResponse: SwiftProtobuf.Message, SwiftProtobu
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.node) }()
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._outcome) }()
       default: break
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    if !self.node.isEmpty {
-      try visitor.visitSingularStringField(value: self.node, fieldNumber: 1)
-    }
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._outcome {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: VolumeRestoreResponse, rhs: VolumeRestoreResponse) -> Bool {
-    if lhs.node != rhs.node {return false}
+    if lhs._outcome != rhs._outcome {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -1,19 +1,44 @@
 extension VolumeVolume: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "volume": id, "node": node, "use": use.word, "created_at": createdAt, "used_at": hasUsedAt ? usedAt : nil,
+            "volume": id, "node": node, "role": role.word, "use": use.word,
+            "created_at": hasCreatedAt ? createdAt : nil, "updated_at": hasUpdatedAt ? updatedAt : nil,
             "size": hasSize ? size : nil,
         ]
+    }
+}
+
+extension VolumeTrashItem: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        [
+            "volume": volume, "node": node, "item": id, "reason": reason, "trashed_at": trashedAt,
+            "updated_at": updatedAt,
+        ]
+    }
+}
+
+extension VolumeVolume.Role {
+    package var word: String {
+        switch self {
+        case .primary: "primary"
+        case .copy: "copy"
+        case .diverged: "diverged"
+        case .missing: "missing"
+        case .unreachable: "unreachable"
+        case .conflict: "conflict"
+        case .new: "new"
+        case .UNRECOGNIZED(let number): "\(number)"
+        }
     }
 }
 
 extension VolumeVolume.Use {
     package var word: String {
         switch self {
-        case .unused: "unused"
+        case .unknown: "unknown"
         case .inUse: "used"
-        case .copy: "copy"
         case .stopped: "stopped"
+        case .unused: "unused"
         case .UNRECOGNIZED(let number): "\(number)"
         }
     }

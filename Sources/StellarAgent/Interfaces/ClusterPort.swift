@@ -3,11 +3,12 @@ package import StellarState
 
 /// The agent's view of the rest of the cluster, apart from the store.
 package protocol ClusterPort: Sendable {
-    /// Whether this node has peers whose records it may not have received yet.
+    /// Whether this node's store may be out of date: it has peers, but none is alive or the first sync has not finished.
     func awaitsOthers() async -> Bool
     /// Stops sending requests to a replica, and returns when those in flight have finished or the drain timeout has passed.
     func drain(_ id: ContainerID, replica: Replica) async
-    /// Announces through gossip whether this node cannot run containers. This works even if the disk is full.
+    /// Tells other nodes whether this node is unable to run containers (`isUnfit`). It uses gossip instead of the store, so it
+    /// works even if the disk is full.
     func announce(isUnfit: Bool) async
 }
 

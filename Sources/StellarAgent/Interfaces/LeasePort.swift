@@ -4,7 +4,7 @@ package import StellarSystem
 /// A node's request for the exclusive right to run a replica.
 package struct LeaseClaim: Sendable, Hashable {
     package var slot: ContainerID
-    /// The duration of the lease. Zero releases it.
+    /// The requested duration of the lease. A zero duration releases the lease.
     package var term: Duration
     /// True if this renews a lease that the node already holds.
     package var isHeld = false
@@ -21,7 +21,7 @@ package protocol LeasePort: Sendable {
     /// Sends the claims to all other reachable nodes.
     ///
     /// - Parameter sent: The send time on this node's clock, so that a delayed request cannot override a newer one.
-    /// - Returns: The refusals of each node that responded: the replica and its current holder, or "" if the holder is
-    ///   unknown.
+    /// - Returns: For each node that responded, the replicas whose lease it refused. Each replica maps to the node that holds
+    ///   the lease, or to "" if the holder is unknown.
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]]
 }

@@ -3,9 +3,9 @@ import StellarSystem
 
 /// Inspects and kills processes on this host.
 package protocol ProcessPort: Sendable {
-    /// Returns nil if the process no longer exists.
+    /// Reads the current state of a process. Returns nil if the process no longer exists.
     func sample(_ pid: UInt32) -> ProcessSample?
-    /// The process followed by its descendants; empty if the process no longer exists.
+    /// Samples the process `pid` and then its descendants. Returns an empty array if the process no longer exists.
     func tree(_ pid: UInt32) -> [ProcessSample]
     /// Whether the OOM killer has killed a process in the container since its current task was created.
     func ranOutOfMemory(_ id: ContainerID) -> Bool
@@ -25,7 +25,7 @@ package struct ProcessSample: Sendable, Hashable {
     package var state: Character
     /// User and system time so far, in clock ticks.
     var cpuTicks: UInt64
-    /// The duration of the timed sleep that the process is in; nil if it is not in one.
+    /// If the process is in a timed sleep (such as `sleep 1`), the length of that sleep; otherwise nil.
     package var sleep: Duration?
     /// Total time spent waiting for a CPU (`/proc/<pid>/schedstat`, sched-stats.rst of the kernel).
     package var delay = Duration.zero
@@ -35,7 +35,7 @@ package struct ProcessSample: Sendable, Hashable {
     /// The process is blocked waiting for an event, like an idle server.
     package var isWaiting: Bool { state == "S" }
 
-    /// - Parameter stat: The content of the file.
+    /// Parses the contents of `/proc/<pid>/stat`. Returns nil if `stat` is malformed.
     package init?(stat: String) {
         let fields = ProcFile.fields(ofStat: stat)
         guard fields.count > 12, let state = fields[0].first, let user = UInt64(fields[11]),

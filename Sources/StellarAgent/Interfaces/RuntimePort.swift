@@ -17,8 +17,8 @@ package protocol RuntimePort: Sendable {
     func localDigest(_ reference: String) async throws -> String?
     /// Whether the image is fully downloaded and unpacked.
     func hasImage(_ reference: String, snapshotter: String) async throws -> Bool
-    /// Whether a local image declares volumes.
-    func declaresVolumes(_ reference: String) async throws -> Bool
+    /// The paths that a local image declares as volumes.
+    func declaredVolumes(_ reference: String) async throws -> [String]
     func pull(
         _ reference: String,
         snapshotter: String,
@@ -27,7 +27,7 @@ package protocol RuntimePort: Sendable {
 
     /// Creates the snapshot and the container.
     func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws
-    /// Replaces the container's `old` service labels with the current ones.
+    /// Sets the container's labels to those of the slot's service. `old` holds the previous service labels, to be removed.
     func relabel(_ slot: Slot, replacing old: Labels) async throws
     /// Creates the task without starting it, and returns its process id.
     ///
@@ -45,17 +45,13 @@ package protocol RuntimePort: Sendable {
     func sweep(keeping: Set<String>) async throws -> [String]
 }
 
-extension RuntimePort {
-    package func declaresVolumes(_ reference: String) async throws -> Bool { false }
-}
-
 /// A container as reported by containerd.
 package struct ObservedContainer: Sendable, Hashable {
     package var id: String
     package var task: ObservedTask?
     /// The hash of the spec that the container was created from.
     package var specification: SpecificationHash?
-    /// The stop grace period.
+    /// How long the process gets to exit after the stop signal, before it is killed.
     package var grace: Duration?
     /// The service's labels; nil if the container does not record them.
     package var labels: Labels?

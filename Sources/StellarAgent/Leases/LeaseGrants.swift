@@ -1,7 +1,7 @@
 package import StellarCore
 package import StellarSystem
 
-/// The leases that one node has granted. It grants each replica to only one node at a time.
+/// The leases that one node has granted. A replica's lease is granted to only one node at a time.
 ///
 /// A replica with `"availability": "once"` runs only while a majority of nodes grant its lease. Any two majorities
 /// share a node, so two nodes can never hold the same lease.
@@ -13,13 +13,14 @@ package struct LeaseGrants: Sendable, Hashable {
         package var sent: MonotonicTime
     }
 
-    /// Limits memory use. A grant takes a few hundred bytes, and even a large cluster has fewer replicas.
+    /// The maximum number of grants, to limit memory use. A grant takes a few hundred bytes, and even a large cluster has fewer
+    /// replicas than this limit.
     package static let maximum = 20_000
-    /// Equals the longest time that a node may be down before its replicas are rescheduled.
+    /// The maximum duration of a lease. It equals the longest time that a node may be down before its replicas are rescheduled.
     private static let longestTerm = Duration.seconds(86_400)
 
     package private(set) var grants: [ContainerID: Grant] = [:]
-    /// When this record began. Grants made before then are unknown.
+    /// When this node began recording grants. Any leases that it granted earlier, such as before a reboot, are unknown.
     private var memory: MonotonicTime
 
     package init(since memory: MonotonicTime) {
@@ -48,7 +49,8 @@ package struct LeaseGrants: Sendable, Hashable {
                 refused[claim.slot] = ""
             } else {
                 let until = now + min(claim.term, Self.longestTerm)
-                // A delayed request must not shorten the lease from a newer one.
+                // Requests can arrive out of order. Ignore an older request that would shorten the lease granted to a newer
+                // request.
                 if let grant, sent < grant.sent, until <= grant.until { continue }
                 grants[claim.slot] = Grant(holder: node, until: until, sent: sent)
             }
@@ -56,15 +58,16 @@ package struct LeaseGrants: Sendable, Hashable {
         return refused
     }
 
-    /// Whether a lease that this node granted before it lost its records could still be valid.
+    /// Whether this node may have granted the lease to another node before a reboot erased its grants, and that lease could
+    /// still be valid. If so, a new claim must be refused.
     private func mayHaveLostGrant(_ claim: LeaseClaim, _ now: MonotonicTime) -> Bool {
         !claim.isHeld && now - memory < claim.term
     }
 }
 
 extension LeaseGrants {
-    /// The file format: a line with ``memory``, then one line per grant, such as `shop.db.0 81234000000 51234000000
-    /// ctr-01`.
+    /// The grants serialized for saving to a file: a line with the ``memory`` time, then one line per grant with the replica,
+    /// expiry time, send time and holder, such as `shop.db.0 81234000000 51234000000 ctr-01`.
     package var text: String {
         let lines = grants.sorted { $0.key < $1.key }.map { id, grant in
             "\(id) \(grant.until.nanoseconds) \(grant.sent.nanoseconds) \(grant.holder)"

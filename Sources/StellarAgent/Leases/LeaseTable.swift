@@ -23,7 +23,9 @@ package final class LeaseTable: Sendable {
         self.save = save
     }
 
-    /// - Returns: The refused replicas; see ``LeaseGrants/claim(_:by:sent:now:)``.
+    /// Grants, renews or releases leases for `node`, and saves the result.
+    ///
+    /// - Returns: The replicas whose lease was refused; see ``LeaseGrants/claim(_:by:sent:now:)``.
     package func claim(_ claims: [LeaseClaim], by node: String, sent: MonotonicTime) -> [ContainerID: String] {
         grants.withLock { grants in
             let before = grants
@@ -34,7 +36,7 @@ package final class LeaseTable: Sendable {
         }
     }
 
-    /// When the node's lease on the replica expires; nil if it has none.
+    /// When the lease on the replica `slot` that was granted to `node` expires; nil if there is no such grant.
     package func grant(of slot: ContainerID, to node: String) -> MonotonicTime? {
         grants.withLock { $0.grants[slot].flatMap { $0.holder == node ? $0.until : nil } }
     }

@@ -4,7 +4,7 @@ import StellarCore
 struct LeaseVote: Sendable {
     /// All nodes of the cluster, including those that are down.
     var nodes: Set<String>
-    /// The refusals of each node that responded.
+    /// For each node that responded, the replicas whose lease it refused, each with the lease's current holder.
     var responses: [String: [ContainerID: String]]
 
     private var present: Int { responses.keys.count { nodes.contains($0) } }

@@ -13,9 +13,10 @@ package import StellarSystem
 package actor Leases {
     private struct Lease {
         var term: Duration
-        /// When the last request that a majority granted was sent.
+        /// When this node sent the most recent lease request that a majority granted. The lease's term counts from this time.
         var confirmed: MonotonicTime
-        /// The term for the next renewal. It differs from `term` after the service has changed.
+        /// The lease duration to request at the next renewal. It differs from `term` after a deploy changes the service's lease
+        /// term.
         var wanted: Duration
 
         init(term: Duration, confirmed: MonotonicTime) {
@@ -31,7 +32,7 @@ package actor Leases {
     }
 
     private static let period = Duration.seconds(1)
-    /// How long to wait for another node to release a lease. The next resync tries again.
+    /// How long `acquire` waits for another node to release a lease. After a timeout, the next periodic resync tries again.
     private static let timeout = Duration.seconds(10)
 
     private let own: String
@@ -43,7 +44,7 @@ package actor Leases {
     private var leases: [ContainerID: Lease] = [:] {
         didSet { if oldValue.isEmpty { scheduleRenewal() } }
     }
-    /// Replicas that are waiting for a lease, and therefore have no process.
+    /// Replicas that cannot start yet, because a majority of the nodes has not granted their lease.
     package private(set) var waiting: Set<ContainerID> = []
 
     /// - Parameters:
@@ -82,7 +83,8 @@ package actor Leases {
                 leases[slot] = Lease(term: term, confirmed: sent)
                 return
             }
-            // Release the partial grants, so that a competing node can get a majority.
+            // The lease was not acquired. Release the grants that some nodes did give, so that a competing node can get a
+            // majority.
             _ = await ask([LeaseClaim(slot: slot, term: .zero)])
             guard vote.isQuorate, clock.now < end else { throw Cause(.unavailable, vote.objection(to: slot)) }
             // Stagger the retries, so that competing nodes do not collide again.
@@ -102,22 +104,22 @@ package actor Leases {
         }
     }
 
-    /// Continues the lease of a running replica, which may have been started by the previous daemon.
+    /// Keeps renewing the lease of a replica that is already running, for example one that was started before a daemon restart.
     package func resume(_ slot: ContainerID, term: Duration) {
         leases[slot]?.wanted = term
         guard leases[slot] == nil else { return }
         hold(slot, until: table.grant(of: slot, to: own) ?? clock.monotonic, term: term)
     }
 
-    /// Keeps the remainder of a lease, capped at `term`.
+    /// Records that this node holds the replica's lease up to the time `until`, but for no longer than `term` from now.
     ///
-    /// The next request may shorten the other nodes' grants even if their responses are lost. This node must therefore
-    /// rely only on the shorter term from now on, also after a restart.
+    /// The cap is needed when the term was reduced. The next renewal may shorten the other nodes' grants even if their
+    /// responses are lost, so this node must rely only on the shorter term from now on, also after a restart.
     private func hold(_ slot: ContainerID, until: MonotonicTime, term: Duration) {
         let now = clock.monotonic
         var rest = until - now
         if rest > term {
-            // Make the renewal due immediately.
+            // Treat a fifth of the term as already used, so that the lease is due for renewal immediately.
             rest = term * 4 / 5
             _ = table.claim([LeaseClaim(slot: slot, term: rest, isHeld: true)], by: own, sent: now)
         }
@@ -132,7 +134,7 @@ package actor Leases {
 
     /// Renews the leases until cancelled.
     ///
-    /// - Parameter lost: Called for each expired lease. It must stop the replica.
+    /// - Parameter lost: Called for each lease that could not be renewed in time. The callback must stop the replica.
     package func run(lost: @escaping @Sendable (Loss) async -> Void) async {
         await renewals.run(waitsFirst: true) {
             for loss in await renew() { await lost(loss) }
@@ -140,7 +142,7 @@ package actor Leases {
         }
     }
 
-    /// A node without leases needs no timer.
+    /// Schedules the next renewal check, unless this node holds no leases and so has nothing to renew.
     private func scheduleRenewal() {
         if !leases.isEmpty { renewals.wake(after: Self.period) }
     }
@@ -182,8 +184,8 @@ package actor Leases {
         let sent = clock.monotonic
         var vote = LeaseVote(nodes: nodes().union([own]), responses: await others.claim(claims, sent: sent))
         vote.responses[own] = [:]
-        // After a daemon restart, this node's own grant stands in for the majority's. So record only what the majority
-        // granted.
+        // Record a lease in this node's own table only if a majority granted it. After a daemon restart, `resume` treats an
+        // entry in that table as proof that this node holds the lease.
         let agreed = claims.filter { $0.term <= .zero || vote.isGranted($0.slot) }
         vote.responses[own] = table.claim(agreed, by: own, sent: sent)
         return vote

@@ -5,10 +5,12 @@ package import StellarSystem
 
 /// Leases for replicas that may run on at most one node.
 extension Reconciler {
-    /// Waits until the replica may start or keep running on this node.
+    /// Acquires the lease that an `"availability": "once"` replica needs to run on this node. If the replica's process is
+    /// already running (`isRunning`), resumes the existing lease instead.
     package func claim(_ slot: Slot, isRunning: Bool) async throws {
         guard slot.service.runsOnce else {
-            // An earlier revision may have needed a lease.
+            // The service needs no lease now. Release any lease left from an earlier revision that had `"availability":
+            // "once"`.
             if await leases.has(slot.id), cache.current.serviceThatRunsOnce(slot.id) == nil {
                 await leases.release(slot.id)
             }
@@ -19,8 +21,8 @@ extension Reconciler {
         try await leases.acquire(slot.id, term: term)
     }
 
-    /// The last lease check before a process starts. The preceding steps can be slow, and the app may have changed
-    /// meanwhile.
+    /// Throws if the replica needs a lease and this node cannot hold it. Called just before the process starts, because
+    /// creating the container can be slow, and meanwhile the lease may expire or a deploy may make a lease necessary.
     nonisolated func permit(_ slot: Slot) async throws {
         if slot.service.runsOnce {
             try await leases.check(slot.id)
@@ -29,8 +31,8 @@ extension Reconciler {
         }
     }
 
-    /// Handles another node's lease request. A replica that still has a process here is refused, even if it started
-    /// without a lease.
+    /// Handles a lease request from the node `other`. Refuses the lease for any replica that still has a process on this node,
+    /// even if that process was started without a lease.
     ///
     /// - Returns: The refused replicas; see ``LeaseGrants/claim(_:by:sent:now:)``.
     package func grant(_ claims: [LeaseClaim], to other: String, sent: MonotonicTime) async -> [ContainerID: String] {
@@ -44,7 +46,8 @@ extension Reconciler {
         return refused
     }
 
-    /// Stops a replica immediately, without draining, because another node may soon start it.
+    /// Stops a replica whose lease could not be renewed. Requests are not drained, because another node may soon start the
+    /// replica.
     func leaseLost(_ loss: Leases.Loss) {
         let id = loss.slot
         guard machines[id] != nil else { return }
@@ -52,8 +55,8 @@ extension Reconciler {
             "most nodes cannot be reached: a replica that may run once stops here",
             metadata: ["slot": "\(id)"]
         )
-        // The kill below also applies to a replica that is being removed, whose drain and grace period can outlast the
-        // lease.
+        // Request a normal stop only if the replica is still assigned to this node. In either case, kill the process at the
+        // deadline: a replica that is already being removed could otherwise keep running after its lease expires.
         if machines[id]?.desired != nil { send(id) { $0.requestStop(because: "most nodes could not be reached") } }
         machines[id]?.withdrawn = nil
         queue.submit { [weak self, runner, leases, clock] in

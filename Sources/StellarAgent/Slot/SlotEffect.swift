@@ -5,7 +5,7 @@ package import StellarState
 package enum SlotEffect: Sendable, Hashable {
     /// Execute a step and pass its result to the state machine. Progress goes to the listed requests.
     case perform(SlotStep, [SlotMachine.Token])
-    /// Cancel the running image pull, which makes its step fail.
+    /// Cancel the image pull in progress. The `pull` step then fails.
     case endPull
     /// Register the replica in DNS with this address and start time (seconds since 1970). The service's name resolves
     /// to it only while ``SlotStatus/isServing`` is true.
@@ -14,15 +14,16 @@ package enum SlotEffect: Sendable, Hashable {
     case serve(Bool)
     /// Remove the replica from DNS and the proxies.
     case withdraw
-    /// Run a health check at this time, then call ``SlotMachine/checked(_:_:now:)``.
+    /// Run a health check at the given time, then pass the check's number and result to ``SlotMachine/checked(_:_:now:)``.
     case check(Int, HealthCheck, IPv4Address?, at: ContinuousClock.Instant)
-    /// Call ``SlotMachine/timerFired(_:now:)`` at this time.
+    /// Call ``SlotMachine/timerFired(_:now:)`` with the given timer id at the given time.
     case startTimer(Int, at: ContinuousClock.Instant)
-    /// Call ``SlotMachine/processEnded(pid:_:now:)`` unless the process is alive. An exit event may be about an earlier
-    /// process.
+    /// Check whether the process `pid` has really exited, and if so call ``SlotMachine/processEnded(pid:_:now:)``. The check is
+    /// needed because containerd's exit event may be about an earlier process of the same container.
     case probe(pid: UInt32, SlotExit)
     case report([SlotMachine.Token], SlotProgress)
-    /// Complete these requests. nil means that they succeeded or were superseded by a newer revision.
+    /// Send the result to the callers that wait on these tokens. A nil failure means that the request succeeded, or was
+    /// superseded by a newer revision.
     case resolve([SlotMachine.Token], SlotFailure?)
     case log(SlotLog)
     /// Discard the state machine, because the replica has been fully removed.
@@ -31,7 +32,7 @@ package enum SlotEffect: Sendable, Hashable {
 
 /// An asynchronous operation on the host. All steps are idempotent.
 package enum SlotStep: Sendable, Hashable {
-    /// Inspect the container, its network namespace and its address.
+    /// Inspect the container, its network namespace and its address. `isBegun` is true if the journal has an unfinished create.
     case observe(Slot, isBegun: Bool)
     case checkImage(Service)
     case pull(Service)
@@ -42,7 +43,7 @@ package enum SlotStep: Sendable, Hashable {
     case stop(grace: Duration)
     /// Remove the task, container, namespace and files, but keep the address reserved.
     case tearDown(grace: Duration)
-    /// Like `tearDown`, but also release the address. nil uses the grace period stored in the container.
+    /// Like `tearDown`, but also release the IP address. If `grace` is nil, use the stop grace period stored in the container.
     case remove(grace: Duration?)
     /// Start the process, in a new container if `isNew` is set.
     case start(Slot, isNew: Bool)
@@ -57,7 +58,7 @@ enum SlotStepResult: Sendable, Hashable {
     /// The process exited during its startup check.
     case ended(SlotFailure, SlotExit)
     case failed(SlotFailure)
-    /// The daemon is shutting down. The next daemon finishes the operation.
+    /// The step was interrupted by daemon shutdown. The journaled operation is finished when the daemon starts again.
     case stopping(SlotFailure)
 }
 
@@ -82,7 +83,7 @@ struct SlotObservation: Sendable, Hashable {
 /// A log message about a replica.
 package enum SlotLog: Sendable, Hashable {
     case processEnded(String, RestartTracker<ContinuousClock.Instant>.Decision)
-    /// The string is the reason if the replica is unhealthy.
+    /// The replica's health changed. If the replica is now unhealthy, the string gives the reason.
     case healthChanged(Health, String)
     /// A start failed, and there is no waiting request to report it to.
     case didNotRun(SlotFailure)

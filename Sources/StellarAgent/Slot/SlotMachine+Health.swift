@@ -7,9 +7,10 @@ extension SlotMachine {
     struct Checks: Sendable {
         var pid: UInt32
         var tracker: HealthTracker<Instant>
-        /// Identifies the check that is scheduled or running.
+        /// The id of the health check run that is scheduled or in progress. Results with any other id are stale.
         var number: Int
-        /// The restart scheduled in case the replica stays unhealthy, and the restart counts that apply after it.
+        /// The restart that is scheduled for an unhealthy replica: the id of its timer, and the restart counts to use once the
+        /// restart happens. nil if no restart is scheduled.
         var restart: (timer: Int, tracker: RestartTracker<Instant>)?
         /// Explains why an unhealthy replica is not restarted.
         var note = ""
@@ -19,7 +20,8 @@ extension SlotMachine {
         var reason: String { [output, note].filter { !$0.isEmpty }.joined(separator: "; ") }
     }
 
-    /// Starts or continues checking a process. Its known health is kept until a check changes it.
+    /// Starts health checks for a running process, unless the same checks are already running. The process keeps its last known
+    /// health until a check result changes it.
     package mutating func check(_ running: SlotRunner.Running, _ now: SlotTime) -> [SlotEffect] {
         guard let check = running.check else {
             endChecks()
@@ -36,7 +38,7 @@ extension SlotMachine {
         return tracker.health == .unhealthy ? first + planRestart(now) : first
     }
 
-    /// Stops checking, because the process has exited or is about to be stopped.
+    /// Stops the replica's health checks and clears its health. Called when the process has exited or is about to be stopped.
     mutating func endChecks() {
         guard checks != nil else { return }
         checks = nil
@@ -58,8 +60,8 @@ extension SlotMachine {
         checks.number = newTimer()
         let health = checks.tracker.health
         if health == .healthy { (checks.restart, checks.note) = (nil, "") }
-        // The output may differ every time and is replicated to all nodes, so report it only after 1, 2, 4, 8 …
-        // failures.
+        // A failing check's output may differ on every run, and each status change is replicated to all nodes. To limit that
+        // traffic, update the reported output only after 1, 2, 4, 8 … failures.
         let isNews = health != .healthy && !reason.isEmpty && checks.tracker.failures.nonzeroBitCount == 1
         if health != before || isNews {
             checks.output = reason
@@ -74,7 +76,8 @@ extension SlotMachine {
         return health == .unhealthy ? changed + planRestart(now) : changed
     }
 
-    /// Schedules the restart of an unhealthy replica. The time that it gets to recover doubles with each restart.
+    /// Schedules the restart of an unhealthy replica. The delay, during which the replica may still recover, doubles with each
+    /// restart.
     private mutating func planRestart(_ now: SlotTime) -> [SlotEffect] {
         guard let policy = desired?.slot.service.restart else { return [] }
         var tracker = tracker ?? RestartTracker(policy: policy)
@@ -94,7 +97,7 @@ extension SlotMachine {
     mutating func restartUnhealthy(_ now: SlotTime) -> [SlotEffect] {
         guard let (timer, tracker) = checks?.restart else { return [] }
         guard case .idle(let rest) = state else {
-            // Another operation is running and may stop the process anyway, so check again shortly.
+            // The state machine is busy with another operation, which may stop the process anyway. Retry the restart shortly.
             return [.startTimer(timer, at: now.instant + Self.firstRetry)]
         }
         self.tracker = tracker

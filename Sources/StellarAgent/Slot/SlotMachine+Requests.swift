@@ -3,7 +3,8 @@ package import StellarState
 
 /// The events that drive the state machine: user requests, resyncs, timers and process exits.
 extension SlotMachine {
-    /// Requests that the replica runs, whatever its current state.
+    /// Requests that the replica be running and up to date. `occasion` says why, and `token` identifies a caller that waits for
+    /// the result. If the state machine is busy, the request is queued.
     package mutating func request(_ occasion: Occasion, _ token: Token? = nil) -> [SlotEffect] {
         let tokens = token.map { [$0] } ?? []
         guard desired != nil else { return resolve(tokens, nil) }
@@ -31,7 +32,8 @@ extension SlotMachine {
         }
     }
 
-    /// Stops the replica's process, if it has one, and starts it again as soon as that is allowed.
+    /// Stops the replica's process, if it has one, and shows `reason` in its status. The state machine then tries to start the
+    /// replica again, which succeeds only once its lease and volumes are available.
     mutating func requestStop(because reason: String) -> [SlotEffect] {
         switch state {
         case .busy: requestRestart()
@@ -61,11 +63,12 @@ extension SlotMachine {
         }
     }
 
-    /// Handles a resync, which found this container or none.
+    /// Handles a resync, the periodic comparison with containerd. `container` is the replica's container, or nil if none
+    /// exists.
     ///
     /// - Parameters:
-    ///   - ending: How the process exited, if it has and ``needsExitStatus`` is true.
-    ///   - past: The status reported before the daemon started.
+    ///   - ending: How the process exited; nil if it has not exited, or if ``needsExitStatus`` is false.
+    ///   - past: The replica's last status in the store, used to restore restart counts after a daemon restart.
     package mutating func passed(
         _ container: ObservedContainer?,
         _ ending: SlotExit?,
@@ -83,7 +86,8 @@ extension SlotMachine {
             if let task = container?.task, task.isAlive {
                 return rest == .running(pid: task.pid) ? [] : request(.noticed)
             }
-            // The exit event was lost.
+            // The process was believed to be running, but containerd has no live task. The exit event was missed, so handle the
+            // exit now.
             if case .running(let pid) = rest {
                 return [.probe(pid: pid, ending ?? SlotExit(status: nil, words: Self.unknownExit))]
             }
@@ -93,7 +97,8 @@ extension SlotMachine {
             status.endedPID = container.task?.pid ?? 0
             if let past, tracker == nil {
                 (status.restarts, status.restartsInARow) = (past.restarts, past.restartsInARow)
-                // After a reboot the container has no task. With the restart policy `always`, it then gets another try.
+                // A replica that had stopped permanently stays stopped. The exception is restart policy `always` after a host
+                // reboot (the container then has no task): that replica is started again.
                 if past.isOver, container.task != nil || desired.slot.service.restart.condition != .always {
                     show(past.hasFailed ? .failed : .stopped, past.reason, isOver: true)
                     status.output = past.output
@@ -101,19 +106,22 @@ extension SlotMachine {
                     return []
                 }
                 tracker = past.tracker(desired.slot.service.restart)
-                // Backoff is not continued after a reboot.
+                // Resume the restart delay only after a daemon restart. After a host reboot, the container has no task and
+                // starts without a delay.
                 if container.task != nil, let effects = resume(from: past, ending, now) { return effects }
             }
             if isOver(desired.slot, container, ending, now) { return [] }
         }
-        // A crash interrupted the start, so restore the earlier restart counts.
+        // A journal entry means that a daemon crash interrupted the replica's start. Restore the restart counts from the last
+        // reported status, so that the crash does not reset them.
         if journal != nil, rest == .waiting, tracker == nil, let past, past.specification == desired.specification {
             tracker = past.tracker(desired.slot.service.restart)
         }
         return request(.noticed)
     }
 
-    /// Resumes the previous daemon's backoff, or handles an exit that it missed.
+    /// After a daemon restart, continues a restart delay that was in progress, or applies the restart policy to a process that
+    /// exited while the daemon was down. Returns nil if neither applies.
     private mutating func resume(from past: PreviousSlotStatus, _ ending: SlotExit?, _ now: SlotTime) -> [SlotEffect]? {
         let (wait, didOverflow) = past.nextTry.subtractingReportingOverflow(now.seconds)
         if !didOverflow, wait > 0, let limit = desired?.slot.service.restart.maxDelay {
@@ -132,8 +140,8 @@ extension SlotMachine {
 
     static let unknownExit = "and its exit status is not known"
 
-    /// Whether the process exited before this daemon started and its restart policy forbids a restart. If so, marks it
-    /// as ended.
+    /// Returns true, and marks the replica as ended, if its process exited before this daemon started and the restart policy
+    /// forbids a restart.
     private mutating func isOver(
         _ slot: Slot,
         _ container: ObservedContainer,
@@ -166,7 +174,8 @@ extension SlotMachine {
             switch step {
             case .observing:
                 if case .running(let pid) = run.rest { return [.probe(pid: pid, ending)] }
-            // The event may be about the process being started. Keep it until that process id is known.
+            // The exit event may be about the process that is being started. Save the event, and check it once the start has
+            // finished.
             case .starting(let isNew, _): activity.work = .up(run, .starting(isNew: isNew, exit: ending))
             case .finishing(let running, let isAdopted, _):
                 activity.work = .up(run, .finishing(running, isAdopted: isAdopted, exit: ending))
@@ -177,7 +186,7 @@ extension SlotMachine {
         }
     }
 
-    /// Handles a confirmed exit.
+    /// Handles the exit of the process `pid`, after the reconciler has confirmed that the process is gone.
     mutating func processEnded(pid: UInt32, _ ending: SlotExit, now: SlotTime) -> [SlotEffect] {
         switch state {
         case .idle(.running(pid)):
@@ -201,7 +210,8 @@ extension SlotMachine {
         case .idle(.backingOff(timer)): return request(.due)
         case .idle(.removalFailed(timer, _)): return requestRemoval()
         case .busy(var activity):
-            // Remember the timer: the activity may return to the same backoff state, and the timer will not fire again.
+            // The restart timer fired while the state machine was busy. Record that: the timer fires only once, so a replica
+            // that goes back to waiting for it would never restart.
             guard case .up(let run, _) = activity.work, run.rest == .backingOff(timer: timer) else { return [] }
             activity.next.firedTimer = timer
             state = .busy(activity)
@@ -210,7 +220,8 @@ extension SlotMachine {
         }
     }
 
-    /// Applies the restart policy to an exit.
+    /// Applies the restart policy after the process has exited. Returns the replica's next idle state (waiting to restart, or
+    /// ended) and the effects to execute.
     mutating func decide(_ ending: SlotExit, _ now: SlotTime) -> (Rest, [SlotEffect]) {
         var effects: [SlotEffect] = [.withdraw]
         endChecks()

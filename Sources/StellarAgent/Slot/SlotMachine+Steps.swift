@@ -3,7 +3,7 @@ package import StellarState
 
 /// The transitions between the steps of an activity.
 extension SlotMachine {
-    // MARK: Beginnings
+    // MARK: Starting an activity
 
     package mutating func run(_ occasion: Occasion, _ rest: Rest, _ tokens: [Token]) -> [SlotEffect] {
         guard let desired else { return resolve(tokens, nil) }
@@ -16,12 +16,14 @@ extension SlotMachine {
         var run = Run(desired: desired, occasion: .requested, rest: rest, journal: journal, isRestart: true)
         run.reason = reason
         let activity = Activity(work: .up(run, .beginningRestart), tokens: tokens)
-        // Write the journal before stopping the process, so that it keeps running if the disk is full.
+        // Journal the restart before stopping the process. If the journal cannot be written (on a full disk, for example), the
+        // restart fails and the process keeps running.
         if journal == nil { return perform(.begin(.create), .up(run, .beginningRestart), activity) }
         return stop(run, activity)
     }
 
-    /// Stops the process immediately, without a journal entry. A normal start follows.
+    /// Stops the process without writing a journal entry first, so that a full disk cannot prevent the stop. The state machine
+    /// then tries to start the replica again.
     package mutating func stop(_ pid: UInt32, because reason: String) -> [SlotEffect] {
         guard let desired else { return [] }
         var run = Run(desired: desired, occasion: .due, rest: .running(pid: pid), journal: journal, isRestart: true)
@@ -29,7 +31,9 @@ extension SlotMachine {
         return stop(run, Activity(work: .up(run, .stopping), tokens: []))
     }
 
-    /// - Parameter delay: The retry delay that preceded this attempt.
+    /// Begins removing the replica from this node. `tokens` identify the callers that wait for the result.
+    ///
+    /// - Parameter delay: How long the state machine waited before this retry; zero for the first attempt.
     package mutating func remove(_ tokens: [Token], delay: Duration = .zero) -> [SlotEffect] {
         endChecks()
         let work = Work.removal(.removing(delay: delay))
@@ -66,7 +70,7 @@ extension SlotMachine {
             journal = .create
             return stop(run, activity)
         case (.stopping, .done):
-            // A stop was requested: the exit is not a crash.
+            // The process was stopped on purpose, so clear its pid and continue without applying the restart policy.
             var run = run
             (run.rest, status.pid) = (.waiting, 0)
             return observe(run, activity)
@@ -86,7 +90,8 @@ extension SlotMachine {
         case (.starting(_, let exit), .started(let running)):
             return finish(run, running, isAdopted: false, exit, activity, now)
         case (.starting(_, let exit), .ended(let failure, let ending)):
-            // Keep the container, for its log and for the next start.
+            // The process exited right after it started. Only clear the journal entry: the container is kept, so that its log
+            // stays readable and the next start can reuse it.
             return perform(.finish, .up(run, .finishingEnded(failure, exit ?? ending)), activity)
         case (.finishing(let running, let isAdopted, let exit), .done):
             journal = nil
@@ -116,7 +121,8 @@ extension SlotMachine {
         switch step {
         case .beginningRestart: return end(run.rest, run, activity, failure)
         case .stopping:
-            // The next resync finds out whether the process is still running.
+            // The stop failed, so abandon the restart, and clear the journal entry if this restart created it. The next resync
+            // finds out whether the process is still running.
             if run.journal == nil { return perform(.finish, .up(run, .abandoningRestart(failure)), activity) }
             return notUp(failure, run, activity)
         case .abandoningRestart(let first): return notUp(first, run, activity)
@@ -124,7 +130,7 @@ extension SlotMachine {
             .finishing(_, isAdopted: true, _):
             return notUp(failure, run, activity)
         case .starting, .finishing:
-            show(.failed, failure.reason)
+            show(failure.isWaiting ? .waiting : .failed, failure.reason)
             endChecks()
             return [.withdraw] + perform(.remove(grace: .zero), .up(run, .undoing(failure)), activity)
         case .undoing(let first), .finishingUndone(let first):
@@ -153,7 +159,7 @@ extension SlotMachine {
         }
     }
 
-    // MARK: Up
+    // MARK: Starting a replica
 
     private mutating func observe(_ run: Run, _ activity: Activity) -> [SlotEffect] {
         perform(.observe(run.desired.slot, isBegun: run.journal == .create), .up(run, .observing), activity)
@@ -176,7 +182,8 @@ extension SlotMachine {
         if plan == .restart || plan == .bringUp, run.occasion == .noticed, run.rest.staysDown {
             return end(run.rest, run, activity, nil)
         }
-        // The container's address is outside the current subnet, or now belongs to another container.
+        // Recreate a networked container that has no allocated IP address. That happens if its old address is outside the
+        // node's current subnet, or now belongs to another container.
         if plan == .adopt || plan == .restart, service.network, observation.address == nil { plan = .replace }
         switch plan {
         case .nothing, .remove: return end(run.rest, run, activity, nil)
@@ -207,7 +214,8 @@ extension SlotMachine {
 
     private mutating func begin(_ run: Run, isNew: Bool, _ activity: Activity) -> [SlotEffect] {
         show(.creating)
-        // A journaled replacement already covers creating a new container.
+        // The journal tells the next daemon to finish an interrupted start. No new entry is needed if it already says `create`, or if
+        // a replacement is journaled and this is the new container.
         if journal == .create || (isNew && journal != nil) { return start(run, isNew: isNew, activity) }
         return perform(.begin(.create), .up(run, .beginning(isNew: isNew)), activity)
     }
@@ -259,13 +267,14 @@ extension SlotMachine {
             + [ended].compactMap { $0 }
     }
 
-    /// Caps the uptime. Every restart policy treats a process as stable after a day.
+    /// The maximum process uptime passed to the restart tracker, in seconds. Every restart policy treats a process as stable
+    /// after a day, so longer uptimes make no difference.
     private static let longestAge: Int64 = 86_400
 
-    // MARK: Not up
+    // MARK: Failed starts and stops
 
     private mutating func notUp(_ failure: SlotFailure, _ run: Run, _ activity: Activity) -> [SlotEffect] {
-        show(.failed, failure.reason)
+        show(failure.isWaiting ? .waiting : .failed, failure.reason)
         return end(.failed, run, activity, failure)
     }
 
@@ -275,10 +284,10 @@ extension SlotMachine {
     }
 
     private mutating func stop(_ run: Run, _ activity: Activity) -> [SlotEffect] {
-        // A restart requested by the user resets the restart counts.
+        // A restart without a `reason` was requested by a user, and resets the restart counts.
         if run.reason == nil { tracker = nil }
         if status.pid > 0 { status.endedPID = status.pid }
-        // Leave the running state first, so that the exit is not treated as a crash.
+        // Change the status from running before the process is stopped, so that its exit does not look like a crash.
         if let reason = run.reason { show(.restarting, reason) } else { show(.starting) }
         endChecks()
         let grace = run.desired.slot.service.stopGracePeriod
@@ -317,7 +326,7 @@ extension SlotMachine {
             + resolve(activity.next.tokens, nil)
     }
 
-    // MARK: Ends
+    // MARK: Finishing an activity
 
     /// Ends a start attempt, successful or not, and begins the requests that were queued meanwhile.
     private mutating func end(
@@ -326,7 +335,8 @@ extension SlotMachine {
         _ activity: Activity,
         _ failure: SlotFailure?
     ) -> [SlotEffect] {
-        // If the spec changed during the attempt, the command that changed it deploys the new one.
+        // A deploy may have changed the replica's spec during this start attempt. If so, go back to waiting: that deploy sends
+        // its own request to start the new spec.
         let isCurrent = desired?.specification == run.desired.specification
         if !isCurrent, desired != nil { show(.waiting) }
         state = .idle(isCurrent ? rest : .waiting)
@@ -341,7 +351,8 @@ extension SlotMachine {
         return effects + begin(activity.next, isCurrent ? rest : .waiting)
     }
 
-    /// Abandons the activity because the daemon is shutting down. The journal lets the next daemon finish it.
+    /// Abandons the current activity and fails all waiting requests, because the daemon is shutting down. The journaled
+    /// operation is finished when the daemon starts again.
     private mutating func halt(_ failure: SlotFailure, _ activity: Activity) -> [SlotEffect] {
         if desired != nil { show(.failed, failure.reason) }
         state = .idle(.failed)

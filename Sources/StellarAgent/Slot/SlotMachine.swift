@@ -20,7 +20,7 @@ package struct SlotMachine: Sendable {
     package typealias Token = Int
 
     package let id: ContainerID
-    /// nil if the replica should not be on this node.
+    /// The spec that this replica should run with; nil if the replica should not be on this node.
     package private(set) var desired: DesiredSlot?
     /// The unfinished operation recorded in the journal.
     package var journal: SlotOperation?
@@ -28,16 +28,18 @@ package struct SlotMachine: Sendable {
     package var status = SlotStatus() {
         didSet { isShown = true }
     }
-    /// Whether users see this replica. It is false for leftovers that are only being cleaned up.
+    /// Whether the replica's status is published to users. False for a leftover container that is only being cleaned up.
     package private(set) var isShown = false
-    /// The service of a replica that is being removed; nil if this daemon never knew it.
+    /// The service that the replica belonged to before it was unassigned from this node. Used during removal, for example for
+    /// the stop grace period. nil if the replica was unassigned before the daemon started.
     package private(set) var former: Service?
     var tracker: RestartTracker<Instant>?
     /// The health check state; nil if the replica has no health check or is not running.
     var checks: Checks?
     /// The endpoint that was removed from DNS and must be drained before the process is stopped.
     var withdrawn: Replica?
-    /// The number of requests waiting for other replicas of the app to be removed first.
+    /// The number of requests that are holding back this replica's start until other replicas, which use the same host
+    /// directories, have been removed. Resyncs skip the replica while this is above zero.
     var waitsForOthers = 0
     private var lastTimer: Int
 
@@ -51,7 +53,7 @@ package struct SlotMachine: Sendable {
     /// Whether the replica is believed to have a running process.
     var hasProcess: Bool { status.pid > 0 }
 
-    /// Whether nothing has been done for this replica on this node yet.
+    /// Whether the replica is still waiting for its first start attempt with the current spec, and has no journal entry.
     package var isNew: Bool {
         if case .idle(.waiting) = state { journal == nil } else { false }
     }
@@ -61,7 +63,7 @@ package struct SlotMachine: Sendable {
         case busy(Activity)
     }
 
-    /// The state of a replica between activities.
+    /// The state of a replica while its state machine is idle, with no step in progress.
     package enum Rest: Sendable, Hashable {
         /// The container has not been inspected yet, or is out of date.
         case waiting
@@ -112,32 +114,32 @@ package struct SlotMachine: Sendable {
     }
 
     package enum RemovalStep: Sendable, Hashable {
-        /// The delay before this attempt; zero for the first.
+        /// Removing the container. `delay` is the wait that preceded this attempt; zero for the first attempt.
         case removing(delay: Duration)
         case finishing(delay: Duration)
     }
 
     /// One attempt to start the replica.
     package struct Run: Sendable, Hashable {
-        /// The spec when the attempt began. A newer spec is handled after the activity ends.
+        /// The replica's spec when this start attempt began. If the spec changes meanwhile, a later attempt applies the change.
         package var desired: DesiredSlot
         package var occasion: Occasion
-        /// The replica's state before the attempt.
+        /// What the replica was doing before this start attempt began, such as running or waiting out a restart delay.
         var rest: Rest
-        /// The journal entry when the attempt began.
+        /// The replica's unfinished operation in the journal when this start attempt began, if any.
         package var journal: SlotOperation?
-        /// Whether the process is stopped first, even if it is healthy.
+        /// Whether this attempt is a restart, which first stops the running process even if that process is healthy.
         var isRestart = false
-        /// Why the process is stopped; nil if a user requested it.
+        /// For a restart, the reason shown in the replica's status; nil if a user requested the restart.
         package var reason: String?
     }
 
     /// Requests queued until the current activity ends.
     package struct Requests: Sendable {
-        /// The highest-priority reason to start the replica.
+        /// The highest-priority reason among the queued requests to start the replica; nil if no start is queued.
         package var occasion: Occasion?
-        /// The backoff timer that fired during the activity. It is ignored unless the activity returns to that same
-        /// backoff.
+        /// The id of a restart timer that fired while the state machine was busy. The restart happens afterwards, if the
+        /// replica is still waiting for that timer.
         var firedTimer: Int?
         var isRestart = false
         package var tokens: [Token] = []
@@ -159,7 +161,7 @@ package struct DesiredSlot: Sendable, Hashable {
 
 /// The status that this node reported for a replica before the daemon restarted.
 package struct PreviousSlotStatus: Sendable, Hashable {
-    /// The process had exited permanently.
+    /// Whether the process had exited and was not going to be restarted.
     package var isOver: Bool
     var hasFailed: Bool
     var restartsInARow: Int
@@ -169,7 +171,7 @@ package struct PreviousSlotStatus: Sendable, Hashable {
     package var output: [String]
     /// When the next restart was due, in seconds since 1970; 0 if none was scheduled.
     package var nextTry: Int64
-    /// How long the process ran, if it exited after the report; otherwise, or if unknown, nil.
+    /// How long the process ran, if it exited after this status was reported. nil if it did not, or if the duration is unknown.
     package var run: Duration?
     /// The hash of the container's spec, if known.
     package var specification: SpecificationHash?
@@ -204,7 +206,8 @@ extension SlotMachine {
     /// Whether the process has exited permanently.
     var isAtRest: Bool { if case .idle(.ended) = state { true } else { false } }
 
-    /// Whether a resync must find out how the container's process exited.
+    /// Whether the next resync should supply the exit status of a stopped process, because the state machine has not handled
+    /// that exit yet.
     var needsExitStatus: Bool {
         switch state {
         case .idle(.waiting), .idle(.running): true
@@ -240,17 +243,17 @@ extension SlotMachine {
             endChecks()
             return endPull
         case (.some(let old), .some(let new)):
-            // A new command resets the restart counts.
+            // A new version of the app was applied, so the replica's restart counts start again from zero.
             tracker = RestartTracker(policy: new.slot.service.restart)
             guard old.specification != new.specification else { return [] }
-            // The running container is out of date until it is replaced.
+            // The spec changed, so show the replica as waiting until its container has been replaced.
             show(.waiting)
             if isIdle { state = .idle(.waiting) }
             return endPull
         }
     }
 
-    /// Cancels the running pull, if any, because it is for an outdated spec.
+    /// The effect that cancels the image pull in progress, for use when the spec has changed. Empty if no pull is in progress.
     private var endPull: [SlotEffect] {
         if case .busy(let activity) = state, case .up(_, .pulling) = activity.work { [.endPull] } else { [] }
     }

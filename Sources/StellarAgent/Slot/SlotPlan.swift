@@ -3,7 +3,7 @@ package import StellarState
 
 /// The action for one replica, derived from its desired state, its observed state and the journal.
 package enum SlotPlan: Sendable, Hashable {
-    /// The container is running and up to date.
+    /// The container is running and up to date, so keep it as it is.
     case adopt
     /// No container exists, so create and start one.
     case bringUp
@@ -28,15 +28,16 @@ package enum SlotPlan: Sendable, Hashable {
     ) -> SlotPlan {
         guard let wanted else { return observed == nil && journal == nil && !isAttached ? .nothing : .remove }
         guard let observed else {
-            // A crash during a create can leave a namespace without a container. The steps are idempotent, so just
-            // repeat them.
+            // No container exists, but a daemon crash may have left its network namespace behind. The create steps are
+            // idempotent, so they can simply run again.
             return journal == .replace ? .replace : .bringUp
         }
         guard observed.isMade(from: wanted) else { return .replace }
         let isAlive = observed.task?.isAlive ?? false
         switch journal {
         case .replace?, .delete?: return .replace
-        // Starting the process is the last step, so a live process means that the create completed.
+        // The journal shows an interrupted create. Starting the process is its last step, so keep the container if the process
+        // is alive and its network is connected. Otherwise the container may be incomplete.
         case .create?: return isAlive && isAttached ? .adopt : .replace
         case nil: return isAlive ? .adopt : .restart
         }

@@ -6,9 +6,11 @@ package import StellarSystem
 ///
 /// The caller must journal the operation first, and must not run two operations on one replica at the same time.
 package struct SlotRunner: Sendable {
-    /// Enough to see an error message with its context, and short enough for a terminal.
+    /// The number of log lines shown when a replica fails to start: enough for an error message with its context, and short
+    /// enough for a terminal.
     static let failureLogLines = 10
-    /// Logs are written by a separate process, so the last lines may arrive this long after the exit.
+    /// How long to wait after a process exits before reading its log. A separate process writes the log, so the last lines can
+    /// arrive late.
     static let logDelay = Duration.milliseconds(30)
 
     package var runtime: any RuntimePort
@@ -44,16 +46,16 @@ package struct SlotRunner: Sendable {
     package struct Running: Sendable, Hashable {
         package var pid: UInt32
         package var address: IPv4Address?
-        /// The process has already exited with status 0, and its restart policy does not restart it.
+        /// True if the process has already exited with status 0, and the restart policy does not call for a restart.
         var isDone = false
         /// The start time in seconds since 1970; nil means now.
         package var startedAt: Int64?
-        /// The restart counts reported by the previous daemon.
+        /// For a process that was already running, the restart counts last reported in the store.
         package var restarts = 0
         var restartsInARow = 0
         /// The replica's health check, if any.
         package var check: HealthCheck?
-        /// The health reported by the previous daemon.
+        /// For a process that was already running, the health last reported in the store.
         package var health: Health?
     }
 
@@ -137,7 +139,7 @@ package struct SlotRunner: Sendable {
         } catch {
             first = error
         }
-        // Keep the namespace while a process may still be using it, so that a retry finds both.
+        // Remove the network namespace only if the container was deleted. Otherwise a process may still be using the namespace.
         if first == nil {
             do {
                 try await network.detach(id)
@@ -190,7 +192,8 @@ package struct SlotRunner: Sendable {
         }
     }
 
-    /// Handles a process that exited during its startup check, which is a failure unless it is a job that completed.
+    /// Handles a process that exited during its startup check. Returns normally if the process was a job that completed, and
+    /// otherwise throws a `SlotFailure` with the log lines since `start` (milliseconds since 1970).
     private func exited(_ slot: Slot, _ running: Running, since start: Int64) async throws -> Running {
         let status = try await exitStatus(slot.id)
         if status == 0, slot.service.restart.condition != .always {
@@ -210,7 +213,8 @@ package struct SlotRunner: Sendable {
         )
     }
 
-    /// The exit status reaches containerd shortly after the process is gone.
+    /// Polls containerd for the container's exit status, which becomes available shortly after the process is gone. Returns nil
+    /// if the status does not arrive in time.
     private func exitStatus(_ id: ContainerID) async throws -> UInt32? {
         for _ in 0..<Self.exitStatusAttempts {
             guard let task = try await runtime.container(id)?.task else { return nil }
@@ -220,11 +224,11 @@ package struct SlotRunner: Sendable {
         return nil
     }
 
-    /// About a third of a second at the startup check's sampling interval.
+    /// How many times to poll containerd for an exit status. The polls take about a third of a second in total.
     private static let exitStatusAttempts = 100
 
-    /// Describes an exit for the user. It mentions memory only if the kernel recorded an OOM kill, because a SIGKILL
-    /// can come from anywhere.
+    /// Describes a process exit for the user. The text blames memory only if the kernel recorded an OOM kill (`outOfMemory`),
+    /// because the exit status alone does not say who sent a SIGKILL.
     static func describe(_ status: UInt32?, outOfMemory: Bool = false) -> String {
         let cause = "out of memory: the kernel killed it, or a process of it; raise resources.memory if there is more"
         switch status {

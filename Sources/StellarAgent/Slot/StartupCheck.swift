@@ -4,19 +4,21 @@
 /// delay the deploy. No fixed timeout achieves both, so this check samples the process and its descendants:
 ///
 /// - If the process has exited, it failed or was a short job.
-/// - If any of them is using the CPU, it is still starting.
-/// - If one is in a sleep shorter than ``limit`` (`sleep 0.3; exit 1`), it is still starting.
-/// - If all have been blocked on something else for ``quietPeriod``, it is running.
+/// - If the process or a descendant is using the CPU, the replica is still starting.
+/// - If any of these processes is in a sleep shorter than ``limit`` (`sleep 0.3; exit 1`), the replica is still starting.
+/// - If all of these processes have been blocked on something else for ``quietPeriod``, the replica is running.
 /// - After ``limit`` it is running in any case. Time spent waiting for a CPU, or with the machine paused, does not
 ///   count.
 struct StartupCheck: Sendable {
-    /// How long all processes must be idle. A starting process rarely waits longer than this, except for the disk.
+    /// How long all of a replica's processes must be idle before the replica counts as running. A process that is still
+    /// starting rarely blocks for longer than this, except on disk I/O.
     static let quietPeriod = Duration.milliseconds(12)
     /// The longest that a busy or briefly sleeping process can delay a deploy.
     static let limit = Duration.seconds(1)
-    /// At most this much time spent waiting for a CPU is discounted.
+    /// Time that a process spends waiting for a CPU does not count towards ``limit``, up to this maximum.
     static let maximumDelay = Duration.seconds(10)
-    /// A longer gap between samples counts as only this much, because the machine was probably paused.
+    /// The most time that one gap between samples can add to the elapsed time. A longer gap probably means that the machine was
+    /// paused.
     static let maximumStep = Duration.milliseconds(100)
     /// The sampling interval. Each sample reads a few files in /proc.
     static let interval = Duration.milliseconds(3)
@@ -41,7 +43,7 @@ struct StartupCheck: Sendable {
         guard let process = tree.first, !process.hasEnded else { return .ended }
         elapsed += min(now - lastSample, Self.maximumStep)
         lastSample = now
-        // A zombie does no work.
+        // Ignore zombie processes, which would otherwise keep the process tree from ever counting as idle.
         let living = tree.filter { !$0.hasEnded }
         let present = (processes: living.count, ticks: living.reduce(0) { $0 + $1.cpuTicks })
         let endsSoon = living.contains { $0.sleep.map { $0 <= Self.limit } ?? false }

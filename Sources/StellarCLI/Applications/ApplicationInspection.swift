@@ -107,7 +107,10 @@ private struct ServiceBlock {
             let options = mount.options.isEmpty ? "" : " (\(mount.options.joined(separator: ", ")))"
             return "\(mount.source.isEmpty ? mount.type : mount.source) at \(mount.destination)\(options)"
         }
-        let volumes = service.volumes.map { "\($0.name) at \($0.destination)\($0.readOnly ? " (read-only)" : "")" }
+        let volumes = service.volumes.map { volume in
+            let scope = volume.isOfImage ? " (from the image)" : volume.scope == .replica ? " (one per replica)" : ""
+            return "\(volume.name) at \(volume.destination)\(volume.readOnly ? " (read-only)" : "")\(scope)"
+        }
         var limits: [String] = []
         if let millis = service.resources.cpuMillis { limits.append("\(millis)m CPU") }
         if let memory = service.resources.memory { limits.append("\(HumanSize.format(memory)) of memory") }

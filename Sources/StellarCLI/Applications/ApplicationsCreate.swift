@@ -23,6 +23,7 @@ struct ApplicationsCreate: Verb {
     @OptionGroup var progress: ProgressOption
     @OptionGroup var dry: DryRunOption
     @OptionGroup var waiting: WaitOption
+    @OptionGroup var volumes: EmptyVolumesOption
 
     @Option(
         name: [.long, .customShort("f")],
@@ -39,7 +40,10 @@ struct ApplicationsCreate: Verb {
     func run() async throws {
         // Validate all files before deploying any of them.
         let requests = try file.map { try AppFileInput(path: $0, console: console).request() }
-        for request in requests { try await create(request) }
+        for var request in requests {
+            request.allowEmptyVolumes = volumes.allowEmptyVolumes
+            try await create(request)
+        }
     }
 
     private func create(_ request: ApplicationCreateRequest) async throws {

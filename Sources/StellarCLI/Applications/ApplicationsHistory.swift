@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarPlatform
+import SwiftProtobuf
 
 struct ApplicationsHistory: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -58,6 +59,7 @@ struct ApplicationsRollback: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var progress: ProgressOption
     @OptionGroup var waiting: WaitOption
+    @OptionGroup var volumes: EmptyVolumesOption
 
     @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
@@ -68,8 +70,13 @@ struct ApplicationsRollback: Verb {
     func validate() throws { _ = try ApplicationName.required(name) }
 
     func run() async throws {
-        let (name, version) = (try ApplicationName.required(name), version ?? "")
-        try await follow(progress.progress) { try await $0.application.rollback(name, to: version, progress: $1) }
+        let name = try ApplicationName.required(name)
+        let request = ApplicationRollbackRequest.with {
+            $0.name = name
+            $0.version = version ?? ""
+            $0.allowEmptyVolumes = volumes.allowEmptyVolumes
+        }
+        try await follow(progress.progress) { try await $0.application.rollbackStream(request, $1) }
         try await wait(waiting)
         try await reportApp(name)
     }

@@ -19,6 +19,7 @@ struct ApplicationsList: Verb {
         case .table: console.writeOut(Self.table(apps, now: Int64(time(nil))))
         case .json: console.print(apps.jsonText)
         }
+        console.noteVolumeProblems(of: apps.flatMap(\.services))
     }
 
     /// Formats the app table. `now` is in seconds since 1970.

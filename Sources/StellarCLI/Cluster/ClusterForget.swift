@@ -2,6 +2,7 @@ import ArgumentParser
 import StellarAPI
 import StellarCore
 import StellarRPC
+import SwiftProtobuf
 
 struct ClusterForget: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -11,6 +12,9 @@ struct ClusterForget: Verb {
         discussion: """
             A node that is dead stays listed, and all others go on trying to reach it, until it comes back or is \
             forgotten. One that is alive cannot be forgotten: stop its daemon first.
+
+            Replicas whose volumes are on the node keep waiting. The command lists those volumes and your choices, such as \
+            'sctl volumes promote'.
             """
     )
 
@@ -33,8 +37,8 @@ struct ClusterForget: Verb {
             "Also place its replicas on other nodes.",
             discussion: """
                 Other nodes take over most replicas by themselves; this moves also those whose app file names the node. Each app \
-                is created again from its stored definition (apps inspect --format file), with the images that it has. Data \
-                on the node itself is not moved. It can be repeated, also when the node is forgotten already.
+                is created again from its stored definition (apps inspect --format file), with the images that it has. Replicas \
+                with volumes stay, and bind mounts are not moved. It can be repeated, also when the node is forgotten already.
                 """
         )
     )
@@ -86,9 +90,20 @@ struct ClusterForget: Verb {
         case .json: console.print(forgotten.flatMap(\.outcomes).jsonText)
         }
         for failure in failures { console.note(failure) }
+        for (node, _) in forgotten { await noteVolumes(on: node) }
         if moveApps { try await move(Set(forgotten.map(\.node))) }
         guard failures.isEmpty else { throw Failure(["not all of these nodes are forgotten"], status: .unavailable) }
         for (node, outcomes) in forgotten { try outcomes.failUnlessAll("\(node) is forgotten") }
+    }
+
+    /// Forgetting a node decides nothing about its volumes, so this lists the choices.
+    private func noteVolumes(on node: String) async {
+        do {
+            let problems = try await withClient { try await $0.volumes.list(.with { $0.node = node }) }.problems
+            for problem in problems { console.note(problem.singleLine) }
+        } catch {
+            console.note("cannot check whether \(node) has volumes (see: sctl volumes list)")
+        }
     }
 
     /// Redeploys each app that has replicas on the given nodes. If one app fails, the others are still moved.

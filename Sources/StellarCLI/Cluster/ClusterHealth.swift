@@ -1,13 +1,17 @@
 import ArgumentParser
 import StellarAPI
 import StellarPlatform
+import SwiftProtobuf
 
 struct ClusterHealth: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "health",
         abstract: "Show the problems of all nodes; fails if there is one.",
         usage: "sctl [global options] cluster health",
-        discussion: "A node that has left is no problem. A dead node is one until it is forgotten."
+        discussion: """
+            A dead node is a problem until it is forgotten; a node that has left is not. A volume is a problem if a service has it \
+            and its primary is missing or unreachable. Diverged data and overdue standby copies are only warnings.
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -15,7 +19,10 @@ struct ClusterHealth: Verb {
     func run() async throws {
         // The table does not show each node's peers, so do not request them.
         let detail: ClusterHealthRequest.Detail = globals.output == .table ? .problems : .all
-        let nodes = try await withClient { try await $0.cluster.health(detail) }.byID
+        let health = try await withClient {
+            try await $0.cluster.health(ClusterHealthRequest.with { $0.detail = detail })
+        }
+        let nodes = health.nodes.byID
         switch globals.output {
         case .table:
             console.writeOut(Self.table(nodes, now: Int64(time(nil))))
@@ -24,8 +31,10 @@ struct ClusterHealth: Verb {
         for node in nodes {
             for warning in node.health.warnings { console.note("\(node.node.id): \(warning.singleLine)") }
         }
+        for warning in health.warnings { console.note(warning.singleLine) }
         let unwell = Self.unwell(nodes)
-        guard unwell.isEmpty else { throw Failure(unwell.joined(separator: ", "), status: .unavailable) }
+        let problems = (unwell.isEmpty ? [] : [unwell.joined(separator: ", ")]) + health.problems.map(\.singleLine)
+        guard problems.isEmpty else { throw Failure(problems, status: .unavailable) }
     }
 
     /// Formats the health table. `now` is in seconds since 1970.

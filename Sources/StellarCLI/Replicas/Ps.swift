@@ -41,6 +41,7 @@ struct Ps: Verb {
         case .table: console.writeOut(Self.table(replicas, now: Int64(time(nil)), isWide: globals.style == .wide))
         case .json: console.print(replicas.jsonText)
         }
+        console.noteVolumeProblems(of: replicas)
     }
 
     /// Formats the replica table. `now` is in seconds since 1970.

@@ -7,26 +7,31 @@ import SwiftProtobuf
 struct VolumesBackup: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "backup",
-        abstract: "Write a volume to stdout, as a tar archive.",
-        usage: "sctl [global options] volumes backup <volume> [--node <node>] > <file>",
+        abstract: "Write a volume to stdout as a tar archive.",
+        usage: "sctl [global options] volumes backup <name> [--node <node>] > <file>",
         discussion: """
-              sctl volumes backup shop.db.0.data | gzip > data.tar.gz
+              sctl volumes backup shop.data | gzip > data.tar.gz
 
-            Data that the replica writes during the backup can be missing or incomplete. For an exact backup, run 'sctl apps stop' \
-            first.
+            Files that change during the backup can be inconsistent. For a database, run 'sctl apps stop' first, or back up a \
+            copy with --node.
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var argument: VolumeArgument
-    @OptionGroup var place: VolumeNodeOption
+    @OptionGroup var argument: VolumeNameArgument
+
+    @Option(
+        help: ArgumentHelp("Read this node's data. Default: the primary.", valueName: "node"),
+        completion: NameCompletion.nodes
+    )
+    var node: String?
 
     func run() async throws {
         guard isatty(STDOUT_FILENO) == 0 else {
-            throw Failure("a backup is no text for a terminal; write it to a file: sctl volumes backup … > data.tar")
+            throw Failure("stdout is a terminal; redirect the backup to a file: sctl volumes backup … > data.tar")
         }
         let isWhole = try await withClient(limit: nil) { client in
-            try await client.volumes.backup(argument.volume, on: place.node ?? "") { responses in
+            try await client.volumes.backup(argument.name, on: node ?? "") { responses in
                 var isWhole = false
                 for try await response in responses {
                     switch response.content {
@@ -45,14 +50,15 @@ struct VolumesBackup: Verb {
 struct VolumesRestore: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "restore",
-        abstract: "Replace the content of a volume by a tar archive on stdin.",
-        usage: "sctl [global options] volumes restore <volume> [--node <node>] < <file>",
+        abstract: "Replace the data of a volume with a tar archive from stdin.",
+        usage: "sctl [global options] volumes restore <name> [--node <node>] < <file>",
         discussion: """
               sctl apps stop shop.db
-              gunzip < data.tar.gz | sctl volumes restore shop.db.0.data
+              sctl volumes restore shop.data < data.tar.gz
               sctl apps start shop.db
 
-            The old content stays until the archive is complete. A volume that does not exist is made.
+            The archive may be compressed with gzip or zstd. Nothing changes until all of it has arrived, and the old data then \
+            goes to the trash. The volume must exist; see 'sctl volumes create'.
             """
     )
 
@@ -60,15 +66,20 @@ struct VolumesRestore: Verb {
     private static let chunk = 64 << 10
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var argument: VolumeArgument
-    @OptionGroup var place: VolumeNodeOption
+    @OptionGroup var argument: VolumeNameArgument
+
+    @Option(
+        help: ArgumentHelp("The node to restore to, if the primary is missing or unreachable.", valueName: "node"),
+        completion: NameCompletion.nodes
+    )
+    var node: String?
 
     func run() async throws {
         guard isatty(STDIN_FILENO) == 0 else {
             throw Failure("stdin is a terminal; give it an archive: sctl volumes restore … < data.tar")
         }
-        let node = try await withClient(limit: nil) { client in
-            try await client.volumes.restore(argument.volume, on: place.node ?? "") { call in
+        let outcome = try await withClient(limit: nil) { client in
+            try await client.volumes.restore(argument.name, on: node ?? "") { call in
                 var bytes = [UInt8](repeating: 0, count: Self.chunk)
                 while true {
                     let count = read(STDIN_FILENO, &bytes, bytes.count)
@@ -80,6 +91,6 @@ struct VolumesRestore: Verb {
                 try await call.send(.with { $0.digest = "" })
             }
         }
-        report(argument.volume, "restored", "restored \(argument.volume) on \(node)")
+        report(outcome, action: "restored", text: "restored \(outcome.volumeList) on \(outcome.nodeList)")
     }
 }

@@ -1,91 +1,142 @@
 import ArgumentParser
 import StellarAPI
+import StellarRPC
 import SwiftProtobuf
 
 struct VolumesCreate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "create",
-        abstract: "Make an empty volume, which decides where its replica will run.",
+        abstract: "Create an empty volume.",
         usage: "sctl [global options] volumes create <volume> [--node <node>]",
-        discussion:
-            "An app file is enough for a volume. This is for one that is to be on a certain node, or to be restored first."
+        discussion: """
+            A deploy creates its volumes by itself. Use this command to choose the node, or to restore a backup before the first \
+            deploy.
+
+              sctl volumes create shop.data --node ctr-01
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: VolumeArgument
 
     @Option(
-        name: .long,
-        help: ArgumentHelp("The node; the contacted one without it.", valueName: "node"),
+        help: ArgumentHelp("The node. Default: the contacted node.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
 
     func run() async throws {
-        try await withClient { try await $0.volumes.create(argument.volume, on: node ?? "") }
-        report(argument.volume, "created", "created \(argument.volume)")
+        let outcome = try await withClient { try await $0.volumes.create(argument.volume, on: node ?? "") }
+        report(outcome, action: "created", text: "created \(outcome.volumeList) on \(outcome.nodeList)")
+    }
+}
+
+struct VolumesRename: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "rename",
+        abstract: "Rename a volume and keep its data.",
+        usage: "sctl [global options] volumes rename <name> <new-name>",
+        discussion: """
+            Stop the service first, and deploy an app file with the new name afterwards.
+
+              sctl apps stop shop.db
+              sctl volumes rename shop.data shop.orders
+              sctl apps create -f shop.json
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var argument: VolumeNameArgument
+
+    @Argument(help: "The new name, in the same app.")
+    var newName: String
+
+    func run() async throws {
+        let request = VolumeRenameRequest.with {
+            $0.name = argument.name
+            $0.newName = newName
+        }
+        let outcome = try await withClient(limit: nil) { try await $0.volumes.rename(request) }
+        report(outcome, action: "renamed", text: "renamed \(argument.name) to \(outcome.volumeList)")
     }
 }
 
 struct VolumesDelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
-        abstract: "Delete a volume with its data.",
-        usage: "sctl [global options] volumes delete <volume> [--node <node>]"
+        abstract: "Move a volume, or one copy of it, to the trash.",
+        usage: "sctl [global options] volumes delete <volume> [--node <node>]",
+        discussion: "'sctl volumes undelete' can bring the data back for a day, unless its disk runs low on space."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: VolumeArgument
-    @OptionGroup var place: VolumeNodeOption
+
+    @Option(
+        help: ArgumentHelp("Delete only this node's data. Default: all nodes.", valueName: "node"),
+        completion: NameCompletion.nodes
+    )
+    var node: String?
+
+    /// - Parameter volume: a name, or a placeholder for it.
+    static func undoHint(_ volume: String) -> String {
+        "the trash keeps the data for a day if disk space allows; to bring it back: sctl volumes undelete \(volume)"
+    }
 
     func run() async throws {
-        try await withClient(limit: nil) { try await $0.volumes.delete(argument.volume, on: place.node ?? "") }
-        report(argument.volume, "deleted", "deleted \(argument.volume)")
+        let outcome = try await withClient(limit: nil) { try await $0.volumes.delete(argument.volume, on: node ?? "") }
+        report(outcome, action: "deleted", text: "deleted \(outcome.volumeList) on \(outcome.nodeList)")
+        console.note(Self.undoHint(argument.volume))
     }
 }
 
 struct VolumesPrune: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "prune",
-        abstract: "Delete all volumes that no app has.",
+        abstract: "Move all unused volumes to the trash.",
         usage: "sctl [global options] volumes prune [--yes] [<name> ...]",
-        discussion:
-            "Without --yes it only lists them. Those of stopped services, and of replicas that a scale removed, stay."
+        discussion: """
+            A volume is unused if no service of its app has it. The volumes of stopped services and of replicas that were scaled \
+            away are kept, with all of their copies.
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(help: "Delete them, with their data.")
+    @Flag(help: "Delete the volumes. Without this flag, they are only listed.")
     var yes = false
 
     @Argument(
-        help: ArgumentHelp("Only those of an app, a service or a replica.", valueName: "name"),
-        completion: NameCompletion.replicas
+        help: ArgumentHelp("Only this volume, or those of an app, service or replica.", valueName: "name"),
+        completion: NameCompletion.volumes
     )
     var names: [String] = []
 
     func run() async throws {
-        let (console, isTable) = (console, globals.output == .table)
+        let unused = try await withClient { try await $0.volumes.list(.with { $0.names = names }) }
+            .volumes.filter { $0.use == .unused }
+        let isTable = globals.output == .table
+        if !isTable { console.print(unused.jsonText) }
+        guard !unused.isEmpty else { return console.note("there are no unused volumes") }
+        guard yes else {
+            for row in unused where isTable { console.print("\(row.id) on \(row.node)".singleLine) }
+            return console.note("to move them to the trash, add --yes")
+        }
+        let volumes = Set(unused.map(\.id)).sorted()
+        let console = console
         let failures = try await withClient(limit: nil) { client in
-            let found = try await client.volumes.list(.with { $0.names = names }).volumes.filter { $0.use == .unused }
-            if !isTable { console.print(found.jsonText) }
             var failures: [String] = []
-            for volume in found {
-                guard yes else {
-                    if isTable { console.print("\(volume.id) on \(volume.node)") }
-                    continue
-                }
+            for volume in volumes {
                 do {
-                    try await client.volumes.delete(volume.id, on: volume.node)
-                    if isTable { console.print("deleted \(volume.id) on \(volume.node)") }
-                } catch {
-                    failures.append("\(volume.id) on \(volume.node): \(error)".singleLine)
+                    let outcome = try await client.volumes.delete(volume)
+                    if isTable { console.print("deleted \(volume) on \(outcome.nodeList)".singleLine) }
+                } catch let error as RPCError {
+                    failures.append("\(volume): \(error.message)".singleLine)
                 }
             }
-            if found.isEmpty { console.note("there are no unused volumes") }
-            if !yes, !found.isEmpty { console.note("to delete them with their data: sctl volumes prune --yes") }
             return failures
         }
+        if failures.count < volumes.count { console.note(VolumesDelete.undoHint("VOLUME")) }
         if !failures.isEmpty { throw Failure(failures, status: .failure) }
     }
 }

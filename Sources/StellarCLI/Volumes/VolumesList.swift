@@ -7,46 +7,79 @@ import SwiftProtobuf
 struct VolumesList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the volumes of all nodes.",
-        usage: "sctl [global options] volumes list [--size] [<name> ...]",
+        abstract: "List volumes and their copies.",
+        usage: "sctl [global options] volumes list [--size] [--trash] [<name> ...]",
         discussion: """
-            USE is 'used' for a volume that a replica has now, 'copy' for one whose replica uses that of another node, 'stopped' for \
-            one whose service has no such replica now, and 'unused' for one that no app has. \
-            A volume whose name begins with _ is for a folder that the image declares as a volume; it is deleted with its service.
+            ROLE describes the data on that node:
+
+              primary       the data that replicas use
+              copy          an earlier state of the primary; AGE says how old
+              diverged      data that may have writes that the primary lacks
+              missing       the primary is not on its node's disk
+              unreachable   the primary's node is down or forgotten
+              conflict      one of several primaries, after a network partition
+              new           will be created when its first replica starts
+
+            USE is 'used' if a replica mounts the volume, 'stopped' if its service is stopped or scaled down, and 'unused' if no \
+            service has it. It is 'unknown' if the contacted node cannot tell yet.
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(help: "Measure them, which takes time.")
+    @Flag(help: "Measure the size of each volume, which can take minutes.")
     var size = false
 
+    @Flag(help: "List the data that 'sctl volumes undelete' can bring back.")
+    var trash = false
+
     @Argument(
-        help: ArgumentHelp("Only those of an app, a service or a replica.", valueName: "name"),
-        completion: NameCompletion.replicas
+        help: ArgumentHelp("Only this volume, or those of an app, service or replica.", valueName: "name"),
+        completion: NameCompletion.volumes
     )
     var names: [String] = []
 
+    func validate() throws {
+        if size, trash { throw ValidationError("--size cannot be used with --trash") }
+    }
+
     func run() async throws {
-        let request = VolumeListRequest.with { ($0.names, $0.measure) = (names, size) }
+        let request = VolumeListRequest.with {
+            $0.names = names
+            $0.measure = size
+            $0.trash = trash
+        }
         let response = try await withClient(limit: size ? nil : Connection.answerLimit) {
             try await $0.volumes.list(request)
         }
+        let now = Int64(time(nil))
         switch globals.output {
-        case .table: console.writeOut(Self.table(response.volumes, now: Int64(time(nil)), size: size))
-        case .json: console.print(response.volumes.jsonText)
+        case .table:
+            console.writeOut(trash ? Self.table(response.trash, now: now) : Self.table(response.volumes, now: now))
+        case .json: console.print(trash ? response.trash.jsonText : response.volumes.jsonText)
         }
-        for node in response.missing { console.note("not measured: \(node.singleLine)") }
+        for note in response.notes { console.note(note) }
     }
 
     /// - Parameter now: seconds since 1970.
-    static func table(_ volumes: [VolumeVolume], now: Int64, size: Bool) -> String {
-        var table = Table(["VOLUME", "NODE", "USE", "CREATED"] + (size ? ["SIZE"] : []), minimumWidth: 8)
+    static func table(_ volumes: [VolumeVolume], now: Int64) -> String {
+        var table = Table(["VOLUME", "NODE", "ROLE", "USE", "AGE", "SIZE"], minimumWidth: 8)
         for volume in volumes {
-            let bytes = volume.hasSize ? HumanSize.format(volume.size) : "?"
-            table.add(
-                [volume.id, volume.node, volume.use.word, volume.createdAt.ago(now: now)] + (size ? [bytes] : [])
-            )
+            let age = volume.hasUpdatedAt ? volume.updatedAt.age(now: now) : "-"
+            let size = volume.hasSize ? HumanSize.format(volume.size) : "-"
+            table.add([volume.id, volume.node, volume.role.word, volume.use.word, age, size])
+        }
+        return table.text
+    }
+
+    /// - Parameter now: seconds since 1970.
+    static func table(_ trash: [VolumeTrashItem], now: Int64) -> String {
+        var table = Table(["VOLUME", "NODE", "ITEM", "REASON", "TRASHED", "AGE"], minimumWidth: 8)
+        for item in trash {
+            table.add([
+                item.volume, item.node, item.id, item.reason, item.trashedAt.ago(now: now),
+                item.updatedAt.age(now: now),
+            ])
         }
         return table.text
     }
@@ -55,33 +88,40 @@ struct VolumesList: Verb {
 struct VolumesInspect: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "inspect",
-        abstract: "Show one volume, with its size, on each node that has it.",
-        usage: "sctl [global options] volumes inspect <volume>"
+        abstract: "Show a volume and its size on each node that has it.",
+        usage: "sctl [global options] volumes inspect <name>"
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var argument: VolumeArgument
+    @OptionGroup var argument: VolumeNameArgument
 
     func run() async throws {
-        let request = VolumeListRequest.with { ($0.names, $0.measure) = ([argument.volume], true) }
+        let request = VolumeListRequest.with {
+            $0.names = [argument.name]
+            $0.measure = true
+        }
         let response = try await withClient(limit: nil) { try await $0.volumes.list(request) }
         guard !response.volumes.isEmpty else {
-            throw Failure("there is no volume \(argument.volume) (see: sctl volumes list)", status: .notFound)
+            throw Failure("no volume matches \"\(argument.name)\" (see: sctl volumes list)", status: .notFound)
         }
         switch globals.output {
         case .table: console.writeOut(response.volumes.map { $0.text(now: Int64(time(nil))) }.joined(separator: "\n"))
         case .json: console.print(response.volumes.jsonText)
         }
-        for node in response.missing { console.note("not measured: \(node.singleLine)") }
+        for note in response.notes { console.note(note) }
     }
+}
+
+extension VolumeListResponse {
+    fileprivate var notes: [String] { (problems + warnings + missing.map { "not measured: \($0)" }).map(\.singleLine) }
 }
 
 extension VolumeVolume {
     fileprivate func text(now: Int64) -> String {
-        var lines = ["volume     \(id)", "node       \(node)", "use        \(use.word)"]
-        lines.append("created    \(createdAt.ago(now: now))")
-        lines.append("last used  \(hasUsedAt ? usedAt.ago(now: now) : "never")")
-        if hasSize { lines.append("size       \(HumanSize.format(size))") }
+        var lines = ["volume   \(id)", "node     \(node)", "role     \(role.word)", "use      \(use.word)"]
+        if hasCreatedAt { lines.append("created  \(createdAt.ago(now: now))") }
+        if hasUpdatedAt { lines.append("updated  \(updatedAt.ago(now: now))") }
+        if hasSize { lines.append("size     \(HumanSize.format(size))") }
         return lines.map { $0.singleLine + "\n" }.joined()
     }
 }

@@ -3,78 +3,118 @@ import StellarAPI
 import StellarCore
 import SwiftProtobuf
 
-/// The arguments that `volumes copy` and `volumes move` share.
-struct VolumeTarget: ParsableArguments {
-    @Argument(
-        help: ArgumentHelp("APP.SERVICE.REPLICA, or what has one replica.", valueName: "name"),
-        completion: NameCompletion.replicas
-    )
-    var name: String
-
-    @Option(name: .long, help: ArgumentHelp("The node to go to.", valueName: "node"), completion: NameCompletion.nodes)
-    var to: String
-
-    fileprivate var request: VolumeCopyRequest { .with { ($0.name, $0.node) = (name, to) } }
-}
-
 struct VolumesCopy: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "copy",
-        abstract: "Copy the volumes of a replica to another node.",
+        abstract: "Create or update a copy of a volume on another node.",
         usage: "sctl [global options] volumes copy <name> --to <node>",
         discussion: """
-            The replica keeps running. Data that it writes during the copy can be missing or incomplete. For an exact copy, run \
-            'sctl apps stop' first. Repeat the command to renew the copy. If the replica's node is lost and forgotten, the \
-            replica starts with the copy.
+            The replicas keep running, and are frozen only while the last changes are sent. The copy is therefore as consistent \
+            as a disk after a power cut. No replica uses it until you run 'sctl volumes promote'. To keep copies up to date \
+            automatically, set "standby" in the app file.
+
+              sctl volumes copy shop.data --to ctr-02
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var target: VolumeTarget
+    @OptionGroup var argument: VolumeNameArgument
+
+    @Option(help: ArgumentHelp("The node that gets the copy.", valueName: "node"), completion: NameCompletion.nodes)
+    var to: String
 
     func run() async throws {
-        let progress = VolumeProgress(console: console)
-        try await withClient(limit: nil) { try await $0.volumes.copy(target.request) { progress.report($0) } }
-        report(target.name, "copied", "copied the volumes of \(target.name) to \(target.to)")
+        let console = console
+        let outcome = try await withClient(limit: nil) { client in
+            try await VolumeTransferPrinter.run(client.volumes.copy, name: argument.name, to: to, console: console)
+        }
+        report(outcome, action: "copied", text: "copied \(outcome.volumeList) to \(outcome.nodeList)")
     }
 }
 
 struct VolumesMove: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "move",
-        abstract: "Move a replica with its volumes to another node.",
-        usage: "sctl [global options] volumes move <name> --to <node>",
+        abstract: "Move a volume and its replicas to another node.",
+        usage: "sctl [global options] volumes move <name> [--to <node>]",
         discussion: """
-            The replica stops, its volumes are copied and checked, and it starts on the other node; then the old volumes are \
-            deleted. Where anything of it fails, the replica starts again where it was, with its data.
+            The data is copied while the replicas run. They then stop, the last changes are sent, and they start on the other \
+            node. If the move fails before that node has all of the data, they start again where they were. Volumes that must \
+            be on one node move together.
 
-              sctl volumes move shop.db.0 --to ctr-02
+              sctl volumes move shop.data --to ctr-02
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @OptionGroup var target: VolumeTarget
+    @OptionGroup var argument: VolumeNameArgument
+
+    @Option(
+        help: ArgumentHelp("The target. Default: the scheduler chooses.", valueName: "node"),
+        completion: NameCompletion.nodes
+    )
+    var to: String?
 
     func run() async throws {
-        let progress = VolumeProgress(console: console)
-        try await withClient(limit: nil) { try await $0.volumes.move(target.request) { progress.report($0) } }
-        report(target.name, "moved", "\(target.name) runs on \(target.to)")
+        let console = console
+        let outcome = try await withClient(limit: nil) { client in
+            try await VolumeTransferPrinter.run(client.volumes.move, name: argument.name, to: to, console: console)
+        }
+        report(outcome, action: "moved", text: "moved \(outcome.volumeList) to \(outcome.nodeList)")
     }
 }
 
-/// Prints a line for each step of a volume copy. On a terminal, it also shows the number of bytes copied so far.
-private struct VolumeProgress {
-    var console: Console
+/// Prints a line for each step of a copy or move. On a terminal, it also shows the number of bytes sent so far.
+struct VolumeTransferPrinter {
+    typealias Call = (VolumeCopyRequest, (VolumeCopyResponse) async throws -> Void) async throws -> Void
 
-    func report(_ response: VolumeCopyResponse) {
-        let size = HumanSize.format(response.bytes)
-        switch response.volumeStep {
-        case .copying:
-            if console.terminalSize() != nil { console.writeError("\r\(response.volume): \(size)\u{1B}[K") }
-        case .copied:
-            let start = console.terminalSize() == nil ? "" : "\r\u{1B}[K"
-            console.note("\(start)\(response.volume): copied \(size)")
-        default: console.note(response.step)
+    private let console: Console
+    /// The step and volume of the last line.
+    private var current: [String] = []
+    /// Whether the cursor is at the end of a byte count.
+    private var isCounting = false
+
+    private init(console: Console) { self.console = console }
+
+    /// Runs a copy or move to its end.
+    static func run(_ call: Call, name: String, to node: String?, console: Console) async throws -> VolumeOutcome {
+        var request = VolumeCopyRequest()
+        request.name = name
+        request.node = node ?? ""
+        var printer = Self(console: console)
+        defer { printer.eraseCount() }
+        var outcome: VolumeOutcome?
+        try await call(request) { response in
+            if response.hasOutcome { outcome = response.outcome } else { printer.print(response) }
         }
+        guard let outcome else { throw Failure("the daemon did not report a result (see: sctl volumes list)") }
+        return outcome
+    }
+
+    private mutating func print(_ response: VolumeCopyResponse) {
+        eraseCount()
+        let size = HumanSize.format(response.bytes)
+        if current != [response.step, response.volume] {
+            current = [response.step, response.volume]
+            let line =
+                switch response.volumeStep {
+                case .pulling: "pulling images"
+                case .copying: "\(response.volume): copying"
+                case .stopping: "stopping replicas"
+                case .finishing: "\(response.volume): sending the last changes"
+                case .copied: "\(response.volume): copied \(size)"
+                case .starting: "starting replicas"
+                case nil: response.step
+                }
+            console.note(line.singleLine)
+        } else if console.terminalSize() != nil {
+            console.writeError("\(size) sent")
+            isCounting = true
+        }
+    }
+
+    private mutating func eraseCount() {
+        if isCounting { console.writeError("\r\u{1B}[K") }
+        isCounting = false
     }
 }

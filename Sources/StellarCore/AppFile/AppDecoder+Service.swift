@@ -93,7 +93,8 @@ extension AppDecoder {
             let message = "a replica that runs once cannot start before the old one stops; remove \"order\""
             reader.report(fields.path("update"), at: fields.offset("update"), message)
         }
-        if !service.volumes.isEmpty, service.update.order == .startFirst {
+        checkVolumes(of: service, fields)
+        if service.volumes.contains(where: { !$0.isOfImage }), service.update.order == .startFirst {
             let message =
                 "\"start_first\" does not work with volumes: the old replica stops before the new one starts; remove \"order\""
             reader.report(fields.path("update"), at: fields.offset("update"), message)

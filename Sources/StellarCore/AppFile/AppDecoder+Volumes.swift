@@ -36,10 +36,17 @@ extension AppDecoder {
                 hints: hints
             )
         else { return nil }
-        let name = requiredName(fields, "name", of: "the volume")
+        let scope: Volume.Scope? = choice(fields, "scope", "a scope")
+        var name: String?
+        // A deployed app also lists the volumes of its images, and can be deployed again as it is.
+        if case .string(let text)? = fields.node("name")?.value, Volume.isImageName(text), scope == .replica {
+            name = text
+        } else {
+            name = requiredName(fields, "name", of: "the volume")
+        }
         let destination = destination(fields)
         guard let name, let destination else { return nil }
-        var volume = Volume(name: name, destination: destination)
+        var volume = Volume(name: name, destination: destination, scope: scope)
         volume.readOnly = reader.bool(fields, "read_only") ?? false
         guard let subpath = reader.string(fields, "subpath"), !subpath.isEmpty else { return volume }
         volume.subpath = subpath.pathParts.joined(separator: "/")
@@ -71,11 +78,66 @@ extension AppDecoder {
         reader.report(place.path, at: place.node.offset, problem)
         return nil
     }
+
+    mutating func standby(_ fields: DocumentReader.Fields) -> StandbyPolicy? {
+        guard let node = fields.node("standby"),
+            let inner = reader.object(
+                node,
+                fields.path("standby"),
+                of: "a standby policy",
+                known: AppSchema.standby.names
+            )
+        else { return nil }
+        var policy = StandbyPolicy()
+        let copies = reader.integer(inner, "copies", "a number of copies", in: 1...UInt64(StandbyPolicy.maximumCopies))
+        policy.copies = copies.map { Int($0) } ?? policy.copies
+        policy.every = reader.duration(inner, "every", in: .seconds(10) ... .seconds(7 * 86_400)) ?? policy.every
+        return policy
+    }
+
+    /// Checks that the replicas of one service share a volume only on purpose: two database servers would corrupt it.
+    mutating func checkVolumes(of service: Service, _ fields: DocumentReader.Fields) {
+        for volume in service.volumes where volume.scope != .replica {
+            let own = #"{"name": "\#(volume.name)", "destination": "\#(volume.destination)", "scope": "replica"}"#
+            let message: String
+            if service.isGlobal {
+                message = "a global service runs on every node, so each replica needs its own volume; write \(own)"
+            } else if service.replicas > 1, volume.scope == nil, !volume.readOnly {
+                message =
+                    "\(service.replicas) replicas would write to volume \(quoted(volume.name)), which corrupts a database. To give each "
+                    + "replica its own volume, write \(own). To share one volume on one node, use \"scope\": \"app\""
+            } else {
+                continue
+            }
+            return reader.report(fields.path("volumes"), at: fields.offset("volumes"), message)
+        }
+    }
+
+    /// Checks the services that share a volume against each other.
+    mutating func checkSharedVolumes(_ services: [(service: Service, place: DocumentReader.Place)]) {
+        var users: [String: [(service: Service, volume: Volume)]] = [:]
+        for (service, place) in services {
+            let shared = service.volumes.filter { $0.scope != .replica }
+            let problems = shared.lazy.flatMap { [users] volume in
+                (users[volume.name] ?? []).lazy.compactMap { other -> String? in
+                    let start = "shares volume \(quoted(volume.name)) with service \(quoted(other.service.name)), so "
+                    if volume.contains(other.volume) { return start + "one \"subpath\" must not be inside the other" }
+                    if service.userNamespace != other.service.userNamespace {
+                        return start + "both need the same \"userns\""
+                    }
+                    guard let node = service.node, other.service.node ?? node != node else { return nil }
+                    return start + "both must run on the same \"node\""
+                }
+            }
+            if let problem = problems.first { reader.report(place.path + ".volumes", at: place.node.offset, problem) }
+            for volume in shared { users[volume.name, default: []].append((service, volume)) }
+        }
+    }
 }
 
 extension Volume {
-    /// Whether one of the two folders of a volume is in the other: a program with the outer one could put a link in the place of the
-    /// inner one, and would get a folder of the node with the next start.
+    /// Whether one of two directories of a volume is inside the other. A container with the outer one could replace the inner one
+    /// with a symlink, and the other container would then mount a directory of the host.
     fileprivate func contains(_ other: Volume) -> Bool {
         subpath.isPath(below: other.subpath) || other.subpath.isPath(below: subpath)
     }

@@ -35,7 +35,7 @@ struct AppDecoder {
         for place in places {
             guard let service = service(place.node, place.path, app: app) else { continue }
             services.append(service)
-            if !service.ports.isEmpty { placed.append((service, place)) }
+            placed.append((service, place))
             if !service.name.isEmpty, let first = firstPath.updateValue(place.path, forKey: service.name) {
                 let message = "\(quoted(service.name)) is the name of \(first) too; give each service its own"
                 reader.report(place.path + ".name", at: place.node.offset, message)
@@ -46,7 +46,8 @@ struct AppDecoder {
                 reader.report(place.path + ".replicas", at: place.node.offset, message)
             }
         }
-        checkPorts(placed)
+        checkPorts(placed.filter { !$0.service.ports.isEmpty })
+        checkSharedVolumes(placed)
         return services
     }
 

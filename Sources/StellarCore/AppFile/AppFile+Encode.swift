@@ -79,6 +79,14 @@ extension AppFile {
         members.add("destination", .string(volume.destination))
         if volume.readOnly { members.add("read_only", .bool(true)) }
         if !volume.subpath.isEmpty { members.add("subpath", .string(volume.subpath)) }
+        if let scope = volume.scope { members.add("scope", .string(scope.rawValue)) }
+        return members.node
+    }
+
+    static func node(of policy: StandbyPolicy) -> JSONNode {
+        var members = ObjectBuilder()
+        members.add("copies", .number("\(policy.copies)"))
+        members.add("every", duration: policy.every)
         return members.node
     }
 

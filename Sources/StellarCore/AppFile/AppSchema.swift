@@ -54,8 +54,19 @@ enum AppSchema {
             ("destination", absolutePath.described("The path in the container.")),
             ("read_only", .boolean.described("If true, the container cannot write to the volume.")),
             ("subpath", .string.described("The directory in the volume to mount.")),
+            (
+                "scope",
+                .words(of: Volume.Scope.self).described(
+                    "Whether the app shares the volume, or each replica has its own."
+                )
+            ),
         ]
     )
+
+    static let standby = JSONSchema.object([
+        ("copies", .integer(1...StandbyPolicy.maximumCopies).described("How many other nodes keep a copy.")),
+        ("every", .duration.described("How often the copies are updated.")),
+    ])
 
     static let endpoint = JSONSchema.object(
         required: ["service", "port"],

@@ -109,7 +109,7 @@ extension ServiceField {
         ServiceField(
             "volumes",
             \.volumes,
-            summary: "Directories in which each replica keeps its data.",
+            summary: "Directories that outlive containers. Services that use the same name share a volume.",
             format: FieldFormat(
                 schema: .list(of: .anyOf(.string, AppSchema.volume)),
                 decode: { $0.volumes($1.fields, beside: $1.service.mounts) },
@@ -117,6 +117,21 @@ extension ServiceField {
             ),
             change: .recreatesContainer,
             role: .adminIf { volumes, _ in volumes.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            visibility: .visible
+        ),
+        ServiceField(
+            "standby",
+            \.standby,
+            summary: "Keeps copies of the service's volumes on other nodes.",
+            format: .optional(
+                FieldFormat(
+                    schema: AppSchema.standby,
+                    decode: { $0.standby($1.fields) },
+                    encode: { AppFile.node(of: $0).value }
+                )
+            ),
+            change: .keepsContainer,
+            role: .deploy,
             visibility: .visible
         ),
         ServiceField(

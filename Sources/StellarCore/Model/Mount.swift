@@ -2,14 +2,13 @@
 public struct Mount: Sendable, Hashable {
     /// `bind`, `tmpfs` or another of ``knownTypes``.
     public var type: String
-    /// The source. For `bind` it is an absolute path on the node. The node creates a missing directory (mode 0755, owned by the
-    /// process's uid and gid) where the image has a directory at the destination, or if ``createsSource`` says so.
+    /// The source. For `bind` it is an absolute path on the node, which must exist unless ``createsSource`` is set.
     public var source: String
     /// The absolute path in the container. No two mounts of a service share one.
     public var destination: String
     /// Options of mount(8), one each: `ro`, `rbind`, `size=64m`.
     public var options: [String]
-    /// Whether the node also creates a missing source directory of a bind mount if the image has nothing at the destination.
+    /// Whether the node creates the source directory of a bind mount if it is missing (mode 0755, owned by the process's user).
     public var createsSource: Bool
 
     /// Creates a mount.

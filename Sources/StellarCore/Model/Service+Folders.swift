@@ -7,11 +7,12 @@ extension Service {
     /// Whether replicas have data on their nodes: they start again where they were.
     public var hasDataOnNodes: Bool { !volumes.isEmpty || !writableFolders.isEmpty }
 
-    /// Whether both write to the same folder of a node, or one to a folder in the other's.
+    /// Whether two services of one app share a volume, or write to overlapping directories of a node.
     package func sharesFolders(with other: Service) -> Bool {
-        writableFolders.contains { own in
-            other.writableFolders.contains { own == $0 || own.isPath(below: $0) || $0.isPath(below: own) }
-        }
+        !sharedVolumeNames.isDisjoint(with: other.sharedVolumeNames)
+            || writableFolders.contains { own in
+                other.writableFolders.contains { own == $0 || own.isPath(below: $0) || $0.isPath(below: own) }
+            }
     }
 }
 

@@ -23,8 +23,10 @@ public struct Service: Sendable, Hashable {
     public var network: Bool
     /// File systems mounted into the container, in order.
     public var mounts: [Mount]
-    /// Folders in which each replica keeps its data.
+    /// The volumes that the replicas mount.
     public var volumes: [Volume] = []
+    /// Keeps copies of the service's volumes on other nodes; nil keeps none.
+    public var standby: StandbyPolicy?
     /// Ports that the nameserver announces.
     public var endpoints: [Endpoint]
     /// Ports of the nodes that lead to the replicas.

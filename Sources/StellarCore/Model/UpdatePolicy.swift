@@ -37,6 +37,7 @@ public struct UpdatePolicy: Sendable, Hashable {
 extension Service {
     /// Whether a new replica starts before an old one stops.
     package var startsFirst: Bool {
-        !isGlobal && !runsOnce && (update.order ?? (hasDataOnNodes ? .stopFirst : .startFirst)) == .startFirst
+        !isGlobal && !runsOnce && volumes.isEmpty
+            && (update.order ?? (hasDataOnNodes ? .stopFirst : .startFirst)) == .startFirst
     }
 }

@@ -1,60 +1,137 @@
-/// A folder in which each replica of a service keeps its data.
+/// A volume, as one service mounts it. A volume is a directory on one node that outlives containers.
 ///
-/// It is on the replica's node, outlives the replica's containers, and binds the replica to that node. Replicas share nothing: each
-/// has a volume of its own, see ``VolumeID``.
+/// Replicas run on the node that has their volumes.
 public struct Volume: Sendable, Hashable {
-    /// The name within the service: a DNS label (see ``Name``).
+    /// Who shares a volume.
+    public enum Scope: String, Sendable, Hashable, CaseIterable {
+        /// All replicas of all services in the app that use this name. They run on one node.
+        case app
+        /// Nobody: each replica has its own volume.
+        case replica
+    }
+
+    /// A DNS label (see ``Name``). The name of a volume that an image declares starts with `_`, as in `_var_lib_mysql`.
     public var name: String
     /// The absolute path in the container.
     public var destination: String
-    /// Whether the container can only read it.
+    /// Whether the container can only read the volume.
     public var readOnly: Bool
-    /// The folder in the volume to mount, such as `mysql/data`; empty is the whole volume.
+    /// The directory in the volume to mount, such as `mysql/data`. Empty mounts the whole volume.
     public var subpath: String
+    /// nil means ``Scope/app``, but is not valid if several replicas of the service would write to the volume.
+    public var scope: Scope?
 
     /// Creates a volume.
-    public init(name: String, destination: String, readOnly: Bool = false, subpath: String = "") {
+    public init(name: String, destination: String, readOnly: Bool = false, subpath: String = "", scope: Scope? = nil) {
         self.name = name
         self.destination = destination
         self.readOnly = readOnly
         self.subpath = subpath
+        self.scope = scope
+    }
+
+    /// Whether the volume comes from the image's `VOLUME` instruction instead of the app file.
+    public var isOfImage: Bool { name.hasPrefix("_") }
+
+    /// The volume that a replica of the service gets.
+    public func id(for replica: ContainerID) -> VolumeID {
+        scope == .replica ? VolumeID(replica: replica, name: name) : VolumeID(app: replica.app, name: name)
     }
 }
 
-/// The id of one replica's volume, `<app>.<service>.<replica>.<volume>`.
-public struct VolumeID: Sendable, Hashable, LosslessStringConvertible {
-    /// The replica.
-    public var replica: ContainerID
-    /// The volume's name. That of a folder which the image declares as a volume begins with `_`: `_var_lib_mysql`.
-    public var name: String
+/// How many copies of a service's volumes other nodes keep, and how often they are updated.
+public struct StandbyPolicy: Sendable, Hashable {
+    /// The number of other nodes that keep a copy, from 1 to ``maximumCopies``.
+    public var copies: Int
+    /// The time between two updates of a copy, from 10 seconds to 7 days.
+    public var every: Duration
 
-    /// Creates an id without checking its parts.
+    /// The limit for ``copies``.
+    public static let maximumCopies = 10
+
+    /// Creates a policy.
+    public init(copies: Int = 1, every: Duration = .seconds(300)) {
+        self.copies = copies
+        self.every = every
+    }
+}
+
+/// The full name of a volume: `APP.VOLUME`, or `APP.SERVICE.REPLICA.VOLUME` if it belongs to one replica.
+public struct VolumeID: Sendable, Hashable, LosslessStringConvertible {
+    /// The app.
+    public let app: String
+    /// The replica that has the volume to itself; nil if the app's services share it.
+    public let replica: ContainerID?
+    /// See ``Volume/name``.
+    public let name: String
+
+    /// Creates the name of a shared volume, without checking its parts.
+    public init(app: String, name: String) {
+        self.app = app
+        replica = nil
+        self.name = name
+    }
+
+    /// Creates the name of one replica's volume, without checking its parts.
     public init(replica: ContainerID, name: String) {
+        app = replica.app
         self.replica = replica
         self.name = name
     }
 
-    /// Reads `app.service.replica.volume`; nil for any other text.
+    /// Parses either form; nil for any other text.
     public init?(_ description: String) {
-        guard let dot = description.lastIndex(of: "."), let replica = ContainerID(String(description[..<dot])) else {
+        guard let dot = description.lastIndex(of: ".") else { return nil }
+        let owner = String(description[..<dot])
+        let name = String(description[description.index(after: dot)...])
+        if let replica = ContainerID(owner), Volume.isImageName(name) || Name.problem(with: name) == nil {
+            self.init(replica: replica, name: name)
+        } else if Name.problem(with: owner) == nil, Name.problem(with: name) == nil {
+            self.init(app: owner, name: name)
+        } else {
             return nil
         }
-        let name = String(description[description.index(after: dot)...])
-        guard Self.isImageName(name) || Name.problem(with: name) == nil else { return nil }
-        self.init(replica: replica, name: name)
     }
 
-    /// The id as text: `shop.db.0.data`.
-    public var description: String { "\(replica).\(name)" }
+    /// The name as text: `shop.data` or `shop.db.0.data`.
+    public var description: String { "\(replica?.description ?? app).\(name)" }
 
-    /// Whether the image declares it, and no app file: then it is deleted with its service.
+    /// See ``Volume/isOfImage``.
     public var isOfImage: Bool { name.hasPrefix("_") }
+}
 
-    /// The most characters of a name that is made of a path: with the replica, it is the name of a folder.
-    private static let maximumLength = 150
+extension VolumeID: Comparable {
+    /// Orders by app, with shared volumes first, then by replica and name.
+    public static func < (left: Self, right: Self) -> Bool {
+        guard left.app == right.app else { return left.app < right.app }
+        guard left.replica != right.replica else { return left.name < right.name }
+        guard let first = left.replica, let second = right.replica else { return left.replica == nil }
+        return first < second
+    }
+}
 
-    /// The volume for a folder that the image of a replica declares as one. Two folders never have the same name.
-    package init(replica: ContainerID, imageFolder path: String) {
+extension VolumeID: Codable {
+    /// Decodes the text form.
+    public init(from decoder: any Decoder) throws {
+        self = try decoder.value(of: "a volume name") { Self($0) }
+    }
+
+    /// Encodes the text form.
+    public func encode(to encoder: any Encoder) throws {
+        try description.encode(to: encoder)
+    }
+}
+
+// MARK: Volumes that images declare
+
+extension Volume {
+    /// The most volumes that an image may declare. Real images have a few.
+    package static let maximumPerImage = 32
+    /// Keeps the full name short enough for a directory name.
+    private static let maximumImageNameLength = 150
+
+    /// The volume for a path in an image's `VOLUME` instruction. Different paths get different names.
+    package init(imagePath path: String) {
         let normal = PathRule.normal(path)
         var name = ""
         for byte in normal.utf8 {
@@ -67,17 +144,61 @@ public struct VolumeID: Sendable, Hashable, LosslessStringConvertible {
                 name += "=" + String(byte, radix: 16)
             }
         }
-        self.init(replica: replica, name: name.utf8.count <= Self.maximumLength ? name : "_" + fingerprint(of: normal))
+        if name.utf8.count > Self.maximumImageNameLength { name = "_" + fingerprint(of: normal) }
+        self.init(name: name, destination: normal, scope: .replica)
     }
 
-    private static func isImageName(_ name: String) -> Bool {
-        name.hasPrefix("_") && name.utf8.count <= maximumLength && Name.isWord(name, marks: "_-=")
+    static func isImageName(_ name: String) -> Bool {
+        name.hasPrefix("_") && name.utf8.count <= maximumImageNameLength && Name.isWord(name, marks: "_-=")
     }
 }
 
-extension VolumeID: Comparable {
-    /// Orders by replica, then name.
-    public static func < (left: Self, right: Self) -> Bool {
-        (left.replica, left.name) < (right.replica, right.name)
+extension Service {
+    /// Gives the service a volume for each path that its image declares, unless a mount or a named volume covers it.
+    package mutating func setImageVolumes(_ paths: [String]) {
+        volumes.removeAll(where: \.isOfImage)
+        let covered = (mounts.map(\.destination) + volumes.map(\.destination)).map(\.pathParts)
+        let usable = paths.filter { path in
+            PathRule.problem(with: path) == nil && !path.pathParts.isEmpty && !path.isKernelPath
+                && !covered.contains { path.pathParts.starts(with: $0) }
+        }
+        volumes += Set(usable.map(PathRule.normal)).sorted().map { Volume(imagePath: $0) }
+    }
+
+    /// The names of the volumes that the service shares with the rest of its app.
+    var sharedVolumeNames: Set<String> { Set(volumes.filter { $0.scope != .replica }.map(\.name)) }
+
+    /// The volumes that one of its replicas mounts, sorted.
+    package func volumeIDs(of replica: ContainerID) -> [VolumeID] { Set(volumes.map { $0.id(for: replica) }).sorted() }
+}
+
+extension App {
+    /// The services that mount a volume. For the volume of a replica, the service need not have that replica now.
+    package func services(using volume: VolumeID) -> [Service] {
+        services.filter { service in
+            let replica = ContainerID(app: name, service: service.name, replica: volume.replica?.replica ?? 0)
+            return service.volumes.contains { $0.id(for: replica) == volume }
+        }
+    }
+
+    /// The services that must run on the same node as `service`, because shared volumes connect them. This includes `service`
+    /// itself, unless it has no shared volume.
+    package func servicesSharingVolumes(with service: Service) -> [Service] {
+        var names = service.sharedVolumeNames
+        while !names.isEmpty {
+            let group = services.filter { !$0.sharedVolumeNames.isDisjoint(with: names) }
+            let more = group.reduce(into: names) { $0.formUnion($1.sharedVolumeNames) }
+            if more == names { return group }
+            names = more
+        }
+        return []
+    }
+
+    /// Whether a volume must be on the same node as a replica: the replica mounts it, or shares a node with one that does.
+    package func isVolume(_ volume: VolumeID, tiedTo replica: ContainerID) -> Bool {
+        guard let service = service(named: replica.service) else { return false }
+        let group = servicesSharingVolumes(with: service).map(\.name)
+        guard !group.isEmpty else { return service.volumes.contains { $0.id(for: replica) == volume } }
+        return services(using: volume).contains { group.contains($0.name) }
     }
 }

@@ -52,8 +52,8 @@ public enum Placement {
     ///
     /// A replica stays on its node as long as that node may run it, also while the node cannot take containers. If it
     /// needs more memory than ``PlacementInput/before`` and its node has too little, it moves; with data on the node
-    /// (``Service/hasDataOnNodes``) that would leave it behind, and is an error. A new replica goes to where its volumes are
-    /// (``PlacementInput/homes``). Any
+    /// (``Service/hasDataOnNodes``) that would leave it behind, and is an error. A replica with volumes runs where they are
+    /// (``PlacementInput/homes``), and replicas that share a new volume get the same node. Any
     /// other replica needs a node that can take containers, may run the service, has the image's platform and enough
     /// unreserved memory, and has fewer replicas than ``PlacementPreference/maxReplicasPerNode``. Among those nodes it
     /// goes to one
@@ -90,9 +90,11 @@ public enum Placement {
         let present = previous.numbers(in: app.name)
         var errors: [PlacementError] = []
         for service in app.services {
-            var placing = ServicePlacement(service, app: app.name, input: input, load: load)
+            var placing = ServicePlacement(service, of: app, input: input, load: load)
+            placing.joinServicesSharingVolumes(placed: assignment, previous: previous)
             let known = present[service.name] ?? []
-            let numbers = replicas[service.name] ?? numbers(service.replicas, keeping: known)
+            let returning = placing.replicasWithVolumes.filter { !known.contains($0) }
+            let numbers = replicas[service.name] ?? numbers(service.replicas, keeping: known + returning)
             let slots = (service.isGlobal ? known : numbers).map {
                 ContainerID(app: app.name, service: service.name, replica: $0)
             }
@@ -109,7 +111,7 @@ public enum Placement {
         return assignment
     }
 
-    /// The numbers of a service's replicas: the lowest of those that are there, and then the lowest free ones.
+    /// The numbers of a service's replicas: the first of `present`, and then the lowest free ones.
     private static func numbers(_ replicas: Int, keeping present: [Int]) -> [Int] {
         let count = max(0, replicas)
         var numbers = Array(present.prefix(count))
@@ -148,10 +150,10 @@ public struct PlacementInput: Sendable, Hashable {
     /// The ports that other apps have on single nodes, by the id of the node. A service with such a port of mode `host` goes
     /// to other nodes.
     public var takenPorts: [String: [TakenPort]] = [:]
-    /// The nodes that have a volume, the one with the newest data first. Its replica goes only to these.
-    public var homes: [VolumeID: [String]] = [:]
-    /// The images that declare volumes: their replicas are replaced where they are.
-    package var imagesWithVolumes: Set<String> = []
+    /// The node of each existing volume. Replicas that mount the volume run there, even if the node is unavailable.
+    public var homes: [VolumeID: String] = [:]
+    /// The paths that each image declares as volumes, for the images that have been pulled.
+    package var imageVolumes: [String: [String]] = [:]
     /// Those of ``unavailable`` whose replicas work: people keep new ones away from them.
     package var cordoned: Set<String> = []
     /// Those of ``unavailable`` that can be reached.

@@ -13,7 +13,7 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         /// The nodes that may run the service have no room for this replica: too little unreserved memory, or already
         /// ``PlacementPreference/maxReplicasPerNode`` replicas each, or another app has a port of the service.
         case noRoom(ContainerID)
-        /// The nodes that have the volumes of this replica may not run the service.
+        /// The node that has the volumes of this replica may not run the service.
         case volumesElsewhere(ContainerID)
     }
 
@@ -67,17 +67,15 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
             + platforms.sorted().joined(separator: ", ") + "; the nodes are \(available)"
     }
 
-    /// An error for a replica whose volumes are on nodes that may not run it.
-    init(slot: ContainerID, service: Service, homes: [String], allowed: Set<String>) {
+    /// An error for a replica whose volumes are on a node that may not run it.
+    init(slot: ContainerID, service: Service, home: String, allowed: Set<String>) {
         app = slot.app
         self.service = service.name
         reason = .volumesElsewhere(slot)
-        let target = allowed.min() ?? "NODE"
+        let volume = service.volumeIDs(of: slot).first?.description ?? "\(slot)"
         description =
-            "cannot place replica \(slot): its volumes are on \(homes.joined(separator: ", ")), where its app file does not "
-            + "allow it; to take them along: sctl apps stop \(slot.app).\(service.name), then sctl volumes copy \(slot) --to "
-            + "\(target), then create the app again; or to begin with empty ones: "
-            + "sctl volumes create \(slot).\(service.volumes.first?.name ?? "") --node \(target)"
+            "cannot place replica \(slot): its volumes are on \(home), but the app file does not allow that node. Move them "
+            + "first, then try again: sctl volumes move \(volume) --to \(allowed.min() ?? "NODE")"
     }
 
     /// An error for the first replica that has no node, after others have one.

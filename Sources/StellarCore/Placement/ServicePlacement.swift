@@ -1,7 +1,12 @@
 /// Places the replicas of one service one after the other.
 struct ServicePlacement {
     private let service: Service
-    private let app: String
+    private let spec: App
+    private var app: String { spec.name }
+    /// The services that share volumes with this one, including itself; empty if it shares none.
+    private let group: [Service]
+    /// The node of all replicas of ``group``, once it is known.
+    private var groupNode: String?
     private let input: PlacementInput
     /// The nodes that may run the service by its node and preference.
     private let allowed: [Node]
@@ -16,19 +21,37 @@ struct ServicePlacement {
     /// The containers of all apps on each node.
     private(set) var load: [String: NodeLoad]
 
-    init(_ service: Service, app: String, input: PlacementInput, load: [String: NodeLoad]) {
+    init(_ service: Service, of app: App, input: PlacementInput, load: [String: NodeLoad]) {
         self.service = service
-        self.app = app
+        spec = app
+        group = app.servicesSharingVolumes(with: service)
+        let services = [service] + group
+        func permitted(_ nodes: [Node]) -> [Node] {
+            services.reduce(nodes) { Placement.candidates(for: $1, among: $0) }
+        }
         self.input = input
         self.load = load
-        allowed = Placement.candidates(for: service, among: input.nodes)
+        allowed = permitted(input.nodes)
         let platforms = input.platforms[service.image]
         candidates = allowed.filter { node in
             guard let platforms, let own = node.capacity?.platform else { return true }
             return platforms.contains(own)
         }
-        keeping = Set((candidates + Placement.candidates(for: service, among: input.unavailable)).map(\.id))
+        keeping = Set((candidates + permitted(input.unavailable)).map(\.id))
         domains = (service.placementPreference?.spread ?? []).map { _ in [:] }
+    }
+
+    /// Finds the node for a service with shared volumes: where the volumes are, or else where the other services are.
+    mutating func joinServicesSharingVolumes(placed: Assignment, previous: Assignment) {
+        guard !group.isEmpty else { return }
+        let names = group.map(\.name)
+        let replica = ContainerID(app: app, service: service.name, replica: 0)
+        let volume = input.homes.keys.filter { spec.isVolume($0, tiedTo: replica) }.min()
+        groupNode =
+            volume.flatMap { input.homes[$0] }
+            ?? (placed.entries + previous.entries).first {
+                names.contains($0.slot.service) && keeping.contains($0.node)
+            }?.node
     }
 
     mutating func place(
@@ -37,13 +60,11 @@ struct ServicePlacement {
     ) -> Result<[(ContainerID, String)], PlacementError> {
         var chosen: [ContainerID: String] = [:]
         for slot in slots {
-            let homes = homes(of: slot)
-            guard let node = ([previous[slot]].compactMap { $0 } + homes).first(where: keeping.contains) else {
-                if !homes.isEmpty {
-                    return .failure(PlacementError(slot: slot, service: service, homes: homes, allowed: keeping))
-                }
-                continue
+            let home = groupNode ?? service.volumeIDs(of: slot).lazy.compactMap { [input] in input.homes[$0] }.first
+            if let home, isNewlyExcluded(home) {
+                return .failure(PlacementError(slot: slot, service: service, home: home, allowed: keeping))
             }
+            guard let node = home ?? previous[slot].flatMap({ keeping.contains($0) ? $0 : nil }) else { continue }
             if hasGrown || takenPort(on: node) != nil,
                 let place = (input.nodes + input.unavailable).first(where: { $0.id == node }), !hasRoom(place)
             {
@@ -58,26 +79,43 @@ struct ServicePlacement {
             take(node)
         }
         guard !candidates.isEmpty || chosen.count == slots.count else { return .failure(error(nil)) }
-        if chosen.isEmpty, input.load == nil, isPlain {
+        if chosen.isEmpty, input.load == nil, isPlain, group.isEmpty {
             for (slot, node) in zip(slots, Placement.schedule(service, on: candidates)) { chosen[slot] = node.id }
         }
         for slot in slots where chosen[slot] == nil {
             guard let node = best() else { return .failure(error(slot)) }
             chosen[slot] = node.id
+            if !group.isEmpty { groupNode = node.id }
             take(node.id)
         }
         return .success(slots.compactMap { slot in chosen[slot].map { (slot, $0) } })
     }
 
-    /// The numbers of replicas whose volumes are on a node, in order.
-    private func numbers(withVolumesOn node: String) -> [Int] {
-        guard !service.volumes.isEmpty else { return [] }
-        let own = input.homes.filter { $0.key.replica.service == service.name && $0.value.first == node }
-        return Set(own.keys.map(\.replica.replica)).sorted()
+    /// The numbers of the replicas that have volumes of their own, in order. A stopped service gets these replicas back.
+    var replicasWithVolumes: [Int] { numbers(withVolumesOn: nil) }
+
+    /// - Parameter node: nil for any node.
+    private func numbers(withVolumesOn node: String?) -> [Int] {
+        let numbers = input.homes.compactMap { volume, home -> Int? in
+            guard let replica = volume.replica, replica.service == service.name, node ?? home == home,
+                service.volumes.contains(where: { $0.id(for: replica) == volume })
+            else { return nil }
+            return replica.replica
+        }
+        return Set(numbers).sorted()
     }
 
-    private func homes(of slot: ContainerID) -> [String] {
-        service.volumes.lazy.compactMap { input.homes[VolumeID(replica: slot, name: $0.name)] }.first ?? []
+    /// Whether the app file no longer allows the node that has a replica's volumes.
+    ///
+    /// If an operator has moved the volumes to a node that the file did not allow in the first place, the replica follows them.
+    private func isNewlyExcluded(_ home: String) -> Bool {
+        guard !keeping.contains(home), (input.nodes + input.unavailable).contains(where: { $0.id == home }) else {
+            return false
+        }
+        return ([service] + group).contains { service in
+            let before = input.before?.service(named: service.name)
+            return service.node != before?.node || service.placementPreference != before?.placementPreference
+        }
     }
 
     /// Gives each node one replica that may run the service. Those that are there keep their numbers.
@@ -95,8 +133,7 @@ struct ServicePlacement {
         }
         var (next, taken) = (0, Set(present.map(\.replica)))
         // A node gets its own volumes back, also one that is away now.
-        let all = candidates + Placement.candidates(for: service, among: input.unavailable)
-        let reserved = Set(all.flatMap { numbers(withVolumesOn: $0.id) })
+        let reserved = Set(replicasWithVolumes)
         for node in candidates.sorted(by: { $0.id < $1.id }) where chosen[node.id] == nil {
             if input.skipsFullNodes, !hasRoom(node) { continue }
             var slot = ContainerID(app: app, service: service.name, replica: 0)
@@ -143,7 +180,9 @@ struct ServicePlacement {
     }
 
     private func best() -> Node? {
-        candidates.enumerated().filter { hasRoom($0.element) }.min { left, right in
+        candidates.enumerated().filter { hasRoom($0.element) && groupNode ?? $0.element.id == $0.element.id }.min {
+            left,
+            right in
             rank(left.element, left.offset).lexicographicallyPrecedes(rank(right.element, right.offset))
         }?.element
     }

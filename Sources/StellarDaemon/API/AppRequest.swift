@@ -25,6 +25,10 @@ extension VolumeBackupRequest: AppRequest {}
 extension VolumeCopyRequest: AppRequest {}
 extension VolumeCreateRequest: AppRequest {}
 extension VolumeDeleteRequest: AppRequest {}
+extension VolumeRenameRequest: AppRequest {}
+extension VolumeReplaceRequest: AppRequest {}
+extension VolumeRestoreStart: AppRequest {}
+extension VolumeUndeleteRequest: AppRequest {}
 extension ApplicationHistoryRequest: AppRequest { var names: [String] { [name] } }
 extension ApplicationWhyRequest: AppRequest { var names: [String] { [name] } }
 extension ProxyLogsRequest: AppRequest { var names: [String] { app.isEmpty ? [] : [app] } }

@@ -112,7 +112,7 @@ struct ApplicationService: Sendable {
                 try await respond(writer, to: call, deploying: request.name) {
                     let command = try await apps.commands.rollbackCommand(for: request.name, to: request.version)
                     if let app = command.spec(given: nil) { try check(app, by: call.caller) }
-                    try await apps.commands.run(command, $0)
+                    try await apps.commands.run(command, allowsEmptyVolumes: request.allowEmptyVolumes, $0)
                 }
             },
         ]
@@ -149,7 +149,7 @@ struct ApplicationService: Sendable {
         ]
     }
 
-    /// - Parameter note: receives a message for each way in which the deploy differs from the request.
+    /// - Parameter note: receives hints, and a message for each way in which the deploy differs from the request.
     private func create(
         _ request: ApplicationCreateRequest,
         by caller: Caller,
@@ -163,7 +163,8 @@ struct ApplicationService: Sendable {
         if !spec.servicesWithoutReplicas.isEmpty {
             for text in command.notes(given: await apps.commands.latest(app.name)) { try await note(text) }
         }
-        try await apps.commands.run(command, progress)
+        try await apps.commands.run(command, allowsEmptyVolumes: request.allowEmptyVolumes, progress)
+        for text in apps.context.cache.current.apps[app.name]?.imageVolumeNotes ?? [] { try await note(text) }
     }
 
     /// Checks that the caller may deploy this app. The orchestrator checks the app that it replaces.

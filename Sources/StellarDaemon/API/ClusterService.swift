@@ -2,6 +2,7 @@ import StellarAPI
 import StellarRPC
 import StellarRuntime
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 /// `stellar.services.cluster.v1.Cluster`: what all nodes are and have. A node that does not respond is shown as such; no call
@@ -11,6 +12,8 @@ struct ClusterService: Sendable {
     var health: HealthService
     var runtime: ContainerRuntime
     var permissions = Permissions()
+    /// The source of the volumes' health; nil reports only the nodes.
+    var cache: LiveAppCache?
     /// Methods that need apps, too.
     var others: [RPCMethodHandler] = []
 
@@ -46,6 +49,12 @@ struct ClusterService: Sendable {
                     item.node = message(share.observed)
                     if let health = share.value { item.health = health }
                     return item
+                }
+                if let cache, request.detail != .host {
+                    let volumes = VolumesView(cache: cache, nodes: shares.map(\.node), now: cluster.clock.unixSeconds)
+                        .health
+                    response.problems = volumes.problems
+                    response.warnings = volumes.warnings
                 }
                 return response
             },

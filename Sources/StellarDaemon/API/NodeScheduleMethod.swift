@@ -25,8 +25,11 @@ struct NodeScheduleMethod: Sendable {
                 response.scheduling = apps.context.store.schedule(of: request.node)?.rawValue ?? ""
                 response.replicas = replicas.map { replica in
                     .with {
-                        ($0.id, $0.target) = (replica.id.description, replica.target ?? "")
-                        ($0.staysBecause, $0.status) = (replica.reasonToStay ?? "", replica.status)
+                        $0.id = replica.id.description
+                        $0.target = replica.target ?? ""
+                        $0.staysBecause = replica.reasonToStay ?? ""
+                        $0.status = replica.status
+                        $0.global = replica.isGlobal
                     }
                 }
             }

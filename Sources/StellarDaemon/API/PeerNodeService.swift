@@ -23,7 +23,6 @@ struct PeerNodeService: Sendable {
 
     var meter: ReplicaMeter?
     var volumes: VolumeOperations?
-    var permissions = Permissions()
     var bus = MessageBus()
     /// nil in an open cluster.
     var admissions: Admissions?
@@ -137,17 +136,7 @@ struct PeerNodeService: Sendable {
             .unary(StellarMethods.PeerNode.volumeSizes) { (request: PeerNodeVolumeSizesRequest, _) in
                 let sizes = try await volumes.sizes(request.ids)
                 return PeerNodeVolumeSizesResponse.with { $0.sizes = sizes }
-            },
-            .serverStreaming(StellarMethods.PeerNode.takeVolume) { (request: PeerNodeTakeVolumeRequest, writer, call) in
-                try await permissions.acting(for: call) {
-                    try await volumes.take(request.id, from: request.from, writer)
-                }
-            },
-            .serverStreaming(StellarMethods.PeerNode.packVolume) { (request: PeerNodePackVolumeRequest, writer, call) in
-                try await permissions.acting(for: call) {
-                    try await volumes.pack(try VolumeOperations.id(request.id), exclusively: true, writer)
-                }
-            },
+            }
         ]
     }
 

@@ -26,16 +26,27 @@ extension RPCMethodHandler {
     }
 
     /// The same for a method that acts for its client (``Requester/current``).
+    static func unary<Request: Message, Response: Message>(
+        _ method: RPCMethod,
+        checkedBy permissions: Permissions,
+        _ body: @escaping @Sendable (Request, Caller) async throws -> Response
+    ) -> RPCMethodHandler {
+        .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Response in
+            try await withStatus {
+                try call.accept(request)
+                return try await permissions.acting(for: call) { try await body(request, call.caller) }
+            }
+        }
+    }
+
+    /// The same for a method that acts for its client and responds with `Empty`.
     static func unary<Request: Message>(
         _ method: RPCMethod,
         checkedBy permissions: Permissions,
         _ body: @escaping @Sendable (Request, Caller) async throws -> Void
     ) -> RPCMethodHandler {
-        .unary(method.name) { (request: Request, call: RPCServerCall) async throws -> Google_Protobuf_Empty in
-            try await withStatus {
-                try call.accept(request)
-                try await permissions.acting(for: call) { try await body(request, call.caller) }
-            }
+        unary(method, checkedBy: permissions) { (request: Request, caller: Caller) -> Google_Protobuf_Empty in
+            try await body(request, caller)
             return Google_Protobuf_Empty()
         }
     }

@@ -31,7 +31,11 @@ extension RuntimeDeleteContainerRequest: SubjectRequest { var subject: String { 
 extension RuntimeDeleteImageRequest: SubjectRequest { var subject: String { id } }
 extension RuntimePullImageRequest: SubjectRequest { var subject: String { image } }
 extension RuntimeRestartContainerRequest: SubjectRequest { var subject: String { id } }
-extension VolumeBackupRequest: SubjectRequest { var subject: String { id } }
+extension VolumeBackupRequest: SubjectRequest { var subject: String { name } }
 extension VolumeCopyRequest: SubjectRequest { var subject: String { name } }
-extension VolumeCreateRequest: SubjectRequest { var subject: String { id } }
-extension VolumeDeleteRequest: SubjectRequest { var subject: String { id } }
+extension VolumeCreateRequest: SubjectRequest { var subject: String { name } }
+extension VolumeDeleteRequest: SubjectRequest { var subject: String { name } }
+extension VolumeRenameRequest: SubjectRequest { var subject: String { name } }
+extension VolumeReplaceRequest: SubjectRequest { var subject: String { name } }
+extension VolumeRestoreStart: SubjectRequest { var subject: String { name } }
+extension VolumeUndeleteRequest: SubjectRequest { var subject: String { name } }

@@ -1,39 +1,166 @@
 import StellarAPI
+import StellarCore
+import StellarOrchestrator
 import StellarRPC
 import StellarRPCProtobuf
+import StellarState
 import SwiftProtobuf
 
-/// `stellar.services.volume.v1.Volumes`.
+/// Implements the gRPC service `stellar.services.volume.v1.Volumes`.
 struct VolumeService: Sendable {
+    private typealias Methods = StellarMethods.Volumes
+
+    /// The limit for each text in a request. Error messages and the audit log repeat these texts.
+    static let maximumNameBytes = 512
+    /// The most names in one list request.
+    static let maximumNames = 1000
+
     var volumes: VolumeOperations
     var permissions: Permissions
 
-    var service: RPCService {
-        typealias Methods = StellarMethods.Volumes
-        return RPCService(
-            name: Methods.serviceName,
-            methods: [
-                .unary(Methods.list) { (request: VolumeListRequest, _) in try await volumes.list(request) },
-                .unary(Methods.create, checkedBy: permissions) { (request: VolumeCreateRequest, _) in
-                    try await volumes.create(request)
-                },
-                .unary(Methods.delete, checkedBy: permissions) { (request: VolumeDeleteRequest, _) in
-                    try await volumes.delete(request)
-                },
-                .serverStreaming(Methods.copy) { (request: VolumeCopyRequest, writer, call) in
-                    try await permissions.acting(for: call) { try await volumes.copy(request, writer) }
-                },
-                .serverStreaming(Methods.move) { (request: VolumeCopyRequest, writer, call) in
-                    try await permissions.acting(for: call) { try await volumes.move(request, writer) }
-                },
-                .serverStreaming(Methods.backup) { (request: VolumeBackupRequest, writer, call) in
-                    try await permissions.acting(for: call) { try await volumes.backup(request, writer) }
-                },
-                .bidirectional(Methods.restore) {
-                    (requests: RPCRequests<VolumeRestoreRequest>, writer, call) in
-                    try await permissions.acting(for: call) { try await volumes.restore(requests, writer, call) }
-                },
-            ]
-        )
+    private var commands: VolumeCommands { volumes.apps.volumes }
+
+    var service: RPCService { RPCService(name: Methods.serviceName, methods: changes + transfers + dataMethods) }
+
+    private var changes: [RPCMethodHandler] {
+        [
+            change(Methods.create) { (request: VolumeCreateRequest) in
+                VolumeOutcome(try await commands.create(request.name, on: request.node.nonEmpty))
+            },
+            change(Methods.delete) { (request: VolumeDeleteRequest) in
+                let outcomes = try await commands.delete(request.name, on: request.node.nonEmpty)
+                return .with {
+                    $0.volumes = [request.name]
+                    $0.nodes = outcomes.map(\.node)
+                    $0.notes = outcomes.flatMap(\.notes)
+                }
+            },
+            change(Methods.undelete) { (request: VolumeUndeleteRequest) in
+                VolumeOutcome(
+                    try await commands.undelete(
+                        request.name,
+                        item: request.item.nonEmpty,
+                        isConfirmed: request.confirmed
+                    )
+                )
+            },
+            change(Methods.rename) { (request: VolumeRenameRequest) in
+                VolumeOutcome(try await commands.rename(request.name, to: request.newName))
+            },
+            change(Methods.promote) { (request: VolumeReplaceRequest) in
+                VolumeOutcome(
+                    try await commands.promote(request.name, on: request.node.nonEmpty, isConfirmed: request.confirmed)
+                )
+            },
+            change(Methods.reset) { (request: VolumeReplaceRequest) in
+                VolumeOutcome(
+                    try await commands.reset(request.name, on: request.node.nonEmpty, isConfirmed: request.confirmed)
+                )
+            },
+        ]
     }
+
+    private var transfers: [RPCMethodHandler] {
+        [
+            transfer(Methods.copy) { request, progress in
+                guard !request.node.isEmpty else { throw AppError(.invalidArgument, "name the node to copy to") }
+                return try await commands.copy(request.name, to: request.node, progress)
+            },
+            transfer(Methods.move) { try await commands.move($0.name, to: $0.node.nonEmpty, $1) },
+        ]
+    }
+
+    private var dataMethods: [RPCMethodHandler] {
+        [
+            .unary(Methods.list) { (request: VolumeListRequest, _) in
+                try Self.checkSize(of: request)
+                return try await volumes.list(request)
+            },
+            .serverStreaming(Methods.backup) { (request: VolumeBackupRequest, writer, call) in
+                try Self.checkSize(of: request)
+                try await permissions.acting(for: call) { try await volumes.backup(request, to: writer) }
+            },
+            .bidirectional(Methods.restore) { (requests: RPCRequests<VolumeRestoreRequest>, writer, call) in
+                var iterator = requests.makeAsyncIterator()
+                guard case .start(let start)? = try await iterator.next()?.content else {
+                    throw AppError(.invalidArgument, "the first request must name the volume to restore")
+                }
+                try call.accept(start)
+                try Self.checkSize(of: start)
+                try await permissions.acting(for: call) { try await volumes.restore(start, from: requests, to: writer) }
+            },
+        ]
+    }
+
+    private func change<Request: Message & VolumeMessage>(
+        _ method: RPCMethod,
+        _ body: @escaping @Sendable (Request) async throws -> VolumeOutcome
+    ) -> RPCMethodHandler {
+        .unary(method, checkedBy: permissions) { (request: Request, _) -> VolumeOutcome in
+            try Self.checkSize(of: request)
+            return try await body(request)
+        }
+    }
+
+    private func transfer(
+        _ method: RPCMethod,
+        _ body:
+            @escaping @Sendable (VolumeCopyRequest, @escaping VolumeProgressHandler) async throws ->
+            VolumeCommands.Outcome
+    ) -> RPCMethodHandler {
+        .serverStreaming(method) { (request: VolumeCopyRequest, writer: RPCResponseWriter<VolumeCopyResponse>, call) in
+            try Self.checkSize(of: request)
+            let outcome = try await permissions.acting(for: call) {
+                try await ProgressRelay.run({ try await body(request, $0) }) { (progress: VolumeProgress) in
+                    var response = VolumeCopyResponse()
+                    response.step = progress.step.rawValue
+                    response.volume = progress.volume?.description ?? ""
+                    response.bytes = progress.bytes
+                    try await writer.send(response)
+                }
+            }
+            try await writer.send(.with { $0.outcome = VolumeOutcome(outcome) })
+        }
+    }
+
+    static func checkSize(of request: some VolumeMessage) throws {
+        // The one extra text is the node.
+        guard request.texts.count <= maximumNames + 1, request.texts.allSatisfy({ $0.utf8.count <= maximumNameBytes })
+        else {
+            throw AppError(
+                .invalidArgument,
+                "a request can have at most \(maximumNames) names of at most \(maximumNameBytes) bytes each"
+            )
+        }
+    }
+}
+
+/// A request of the Volumes service.
+protocol VolumeMessage {
+    /// All of its text fields.
+    var texts: [String] { get }
+}
+
+extension VolumeBackupRequest: VolumeMessage { var texts: [String] { [name, node] } }
+extension VolumeCopyRequest: VolumeMessage { var texts: [String] { [name, node] } }
+extension VolumeCreateRequest: VolumeMessage { var texts: [String] { [name, node] } }
+extension VolumeDeleteRequest: VolumeMessage { var texts: [String] { [name, node] } }
+extension VolumeListRequest: VolumeMessage { var texts: [String] { names + [node] } }
+extension VolumeRenameRequest: VolumeMessage { var texts: [String] { [name, newName] } }
+extension VolumeReplaceRequest: VolumeMessage { var texts: [String] { [name, node] } }
+extension VolumeRestoreStart: VolumeMessage { var texts: [String] { [name, node] } }
+extension VolumeUndeleteRequest: VolumeMessage { var texts: [String] { [name, item] } }
+
+extension VolumeOutcome {
+    init(_ outcome: VolumeCommands.Outcome) {
+        self.init()
+        volumes = outcome.volumes.map(\.description)
+        nodes = [outcome.node]
+        notes = outcome.notes
+    }
+}
+
+extension String {
+    /// nil for an empty string, which is how protobuf encodes a field that is not set.
+    var nonEmpty: String? { isEmpty ? nil : self }
 }

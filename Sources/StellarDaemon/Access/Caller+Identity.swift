@@ -31,7 +31,7 @@ extension Caller {
     /// - Parameter names: apps, services, replicas or volumes. Empty means all apps.
     func checkApps(_ names: [String]) throws(AccessError) {
         guard let identity, !identity.apps.isEmpty else { return }
-        let targets = names.map { Selection($0) ?? VolumeID($0).map { Selection(app: $0.replica.app) } }
+        let targets = names.map { Selection($0) ?? VolumeID($0).map { Selection(app: $0.app) } }
         guard targets.isEmpty || !targets.allSatisfy(covers) else { return }
         throw AccessError(
             .permissionDenied,

@@ -51,10 +51,13 @@ struct AppExplainer {
                 return "\(name) has 0 replicas. To start some: sctl apps scale \(name) 1."
             }
             guard !slots.isEmpty || !going.isEmpty || !stopped.isEmpty else { return nil }
+            let volumeProblems = picture.volumeProblems(of: desired)
+            let replicas = slots.flatMap { id, node in
+                let state = volumeProblems[id].map { waitingForVolumes(id, on: node, problems: $0) }
+                return (state ?? slot(id, node, desired, now)) + move(id, node, desired, now)
+            }
             return (slots.isEmpty ? [] : [summary(slots)]) + stopped + refusedHosts() + rollout(desired)
-                + record(desired, now)
-                + slots.flatMap { slot($0.slot, $0.node, desired, now) + move($0.slot, $0.node, desired, now) }
-                + going.map(removal)
+                + record(desired, now) + replicas + going.map(removal)
         }
         guard let version = picture.cache.versions[selection.app]?.command else { return nil }
         var lines = ["\(by(version)) deleted \(selection.app) at \(time(version.time, now))."]
@@ -89,7 +92,7 @@ struct AppExplainer {
     }
 
     private func summary(_ slots: [(slot: ContainerID, node: String)]) -> String {
-        let running = slots.count { isRunning($0.slot, $0.node) }
+        let running = slots.count { picture.isRunning($0.slot, on: $0.node) }
         let name = selection.description
         if slots.count == 1 { return "\(name): its container \(running == 1 ? "runs" : "does not run")." }
         if running == slots.count { return "\(name): all of \(count(running)) run." }
@@ -97,10 +100,6 @@ struct AppExplainer {
     }
 
     private func count(_ number: Int) -> String { number == 1 ? "1 container" : "\(number) containers" }
-
-    private func isRunning(_ id: ContainerID, _ node: String) -> Bool {
-        picture.node(node).isAvailable && picture.status(id, on: node)?.state == .known(.running)
-    }
 
     // MARK: Latest command
 
@@ -221,10 +220,19 @@ struct AppExplainer {
         return "\(id) waits for its node: \(node.standing).\(last)\(advice)"
     }
 
+    /// Only an operator can give such a replica another primary, so this says nothing about rescheduling.
+    private func waitingForVolumes(_ id: ContainerID, on name: String, problems: [String]) -> [String] {
+        let node = picture.node(name)
+        let last = picture.status(id, on: name).map { " Last reported: \($0.summary)." } ?? ""
+        return (node.isAvailable ? [] : ["\(id) waits for its node: \(node.standing).\(last)"])
+            + problems.map { "\(id) waits for a volume: \($0)" }
+    }
+
     /// Explains whether and when a replica on a failed node will be rescheduled.
     private func outlook(_ service: Service?, _ node: NodeView) -> String {
         let forget = "If \(node.id) does not come back: sctl cluster forget --move-apps \(node.id)."
         guard let service else { return forget }
+        guard service.volumes.isEmpty else { return "It stays with its volumes (see: sctl volumes list)." }
         guard !picture.store.isForgotten(node.id) else {
             return service.node == node.id
                 ? "\(node.id) was forgotten. To move it, remove \"node\" from the app file, and create the app again."
@@ -252,7 +260,6 @@ struct AppExplainer {
             ]
         case .drained: return ["\(start), because \(move.from) is being emptied."]
         case .rebalanced: return ["\(start), because \(move.from) had more to do."]
-        case .requested: return ["\(start), as a person requested. It starts when its volumes are copied."]
         }
     }
 

@@ -114,7 +114,7 @@ extension AppOutcome {
         }
         if let superseded { message.superseded = superseded.message }
         message.statuses = statuses.map { PeerAppRecord($0) }
-        message.imagesWithVolumes = imagesWithVolumes.sorted()
+        message.imageVolumes = imageVolumes.mapValues { paths in .with { $0.paths = paths } }
         return message
     }
 
@@ -132,6 +132,6 @@ extension AppOutcome {
         }
         self.init(failures: failures, statuses: message.statuses.map(\.entry))
         if message.hasSuperseded { superseded = AppVersion.Write(message.superseded) }
-        imagesWithVolumes = Set(message.imagesWithVolumes)
+        imageVolumes = message.imageVolumes.mapValues { Array($0.paths.prefix(Volume.maximumPerImage)) }
     }
 }

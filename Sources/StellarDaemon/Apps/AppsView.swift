@@ -34,6 +34,8 @@ package struct AppsView: Sendable {
         // Leave out services that were deleted individually, so that redeploying this definition does not restore them.
         var app = desired.app
         app.services = desired.services
+        // The volumes of images are not part of the app file.
+        for index in app.services.indices { app.services[index].volumes.removeAll(where: \.isOfImage) }
         message.definition = ApplicationCreateRequest(app)
         return message
     }
@@ -85,12 +87,22 @@ struct AppsPicture: Sendable {
     var pending: [String: PendingCommand]
     /// The time of the snapshot, in seconds since 1970.
     var now: Int64
+    var volumes: VolumesView
 
     func node(_ id: String) -> NodeView { nodes[id] ?? .unknown(id) }
 
     /// Returns a replica's status: from memory if it is on this node, otherwise as its node last reported it.
     func status(_ id: ContainerID, on node: String) -> ReplicaStatus? {
         node == own ? statuses[id].map { ReplicaStatus($0, endpoints: []) } : store.status(of: id, on: node)
+    }
+
+    func isRunning(_ id: ContainerID, on name: String) -> Bool {
+        node(name).isAvailable && status(id, on: name)?.state == .known(.running)
+    }
+
+    /// Why replicas wait for their volumes, with the choices. A replica that runs is left out: its node knows better than the store.
+    func volumeProblems(of desired: DesiredApp) -> [ContainerID: [String]] {
+        volumes.problemsOfReplicas(in: desired).filter { !isRunning($0.key, on: desired.assignment[$0.key] ?? "") }
     }
 
     /// Returns the API message for an app, even if its first deploy is still pulling images.
@@ -144,12 +156,18 @@ struct AppsPicture: Sendable {
             let shapes = Self.shapes(form.app, form.images)
             for slot in form.slots { former[slot] = shapes[slot.service] }
         }
+        let volumeProblems = volumeProblems(of: desired)
         message.services = desired.assignment.entries.compactMap { id, node in
             guard var item = former[id] ?? shapes[id.service] else { return nil }
             item.name = id.description
             item.node = node
             item.status = status(of: id, on: node)
             item.status.former = former[id] != nil
+            if let problems = volumeProblems[id] {
+                item.status.volumeProblems = problems
+                let lastReport = self.node(node).isAvailable ? [] : [item.status.reason]
+                item.status.reason = (lastReport + problems).joined(separator: "; ")
+            }
             if let move = desired.moves[id] {
                 (item.status.movedFrom, item.status.movedBecause) = (move.from, move.reason.rawValue)
                 item.status.movedAt.seconds = move.since
@@ -200,6 +218,7 @@ struct AppsPicture: Sendable {
 
 extension Reconciler {
     func picture(_ nodes: [String: NodeView]) -> AppsPicture {
+        let volumes = VolumesView(cache: cache, nodes: Array(nodes.values), now: clock.unixSeconds)
         let cache = cache.current
         return AppsPicture(
             own: node.id,
@@ -209,7 +228,8 @@ extension Reconciler {
             nodes: nodes,
             store: store,
             pending: store.pendingCommands(on: nodes.keys.sorted(), cache),
-            now: clock.unixSeconds
+            now: volumes.now,
+            volumes: volumes
         )
     }
 }

@@ -24,10 +24,13 @@ package struct ControlPlane: Sendable {
         directory: ServiceDirectory,
         runner: SlotRunner,
         leases: Leases,
+        volumes: any VolumePort,
+        policy: PrivilegePolicy,
         cluster: any ClusterPort,
         environment: any OrchestratorEnvironment,
         events: EventLog,
         recordsWait: Duration = Reconciler.recordsLimit,
+        random: RandomSource,
         clock: HostClock,
         logger: (String) -> Logger
     ) {
@@ -41,6 +44,17 @@ package struct ControlPlane: Sendable {
             cluster: cluster,
             recordsWait: recordsWait,
             leases: leases,
+            volumes: VolumeKeeper(
+                node: node.id,
+                cache: cache,
+                disk: volumes,
+                nodes: environment,
+                policy: policy,
+                events: events,
+                random: random,
+                clock: clock,
+                logger: logger("volumes")
+            ),
             events: events,
             clock: clock,
             logger: logger("reconcile")

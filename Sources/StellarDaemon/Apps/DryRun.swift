@@ -7,8 +7,14 @@ extension Orchestrator {
     /// Returns the steps that a command would take, for `--dry-run`.
     func plan(_ request: ApplicationPlanRequest) async throws -> [ApplicationPlanStep] {
         let all = await context.nodes()
-        let (previous, desired) = try await commands.dryRun(AppCommand(request))
-        let volumes = Dictionary(grouping: context.store.volumes()) { $0.id.replica }
+        let (previous, desired) = try await commands.dryRun(
+            AppCommand(request),
+            allowsEmptyVolumes: request.create.allowEmptyVolumes
+        )
+        let catalog = context.cache.volumeCatalog(of: (desired ?? previous)?.app.name)
+        let before = Dictionary(uniqueKeysWithValues: previous?.volumeUsers ?? [])
+        let after = Dictionary(uniqueKeysWithValues: desired?.volumeUsers ?? [])
+        let used = Set(after.values.joined())
         let views = Dictionary(all.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
         return AppPlan(from: previous, to: desired).steps.map { step in
             var message = ApplicationPlanStep()
@@ -17,23 +23,14 @@ extension Orchestrator {
             message.action = step.action.rawValue
             var notes: [String] = []
             if let from = step.from { notes.append("it was on \(from)") }
-            let own = (volumes[step.slot.id] ?? []).filter { $0.node == step.node }
-            notes += own.compactMap { Self.note(on: $0.id, step, desired) }
-            let left = (volumes[step.slot.id] ?? []).filter { $0.node == step.from && $0.id.isOfImage }
-            notes += left.map { "it starts without the data of volume \($0.id)" }
+            notes += (before[step.slot.id] ?? []).filter { catalog.exists($0) && !used.contains($0) }
+                .map { "volume \($0) stays, unused" }
+            notes += (after[step.slot.id] ?? []).filter { !catalog.exists($0) }.map { "creates empty volume \($0)" }
             let node = views[step.node] ?? .unknown(step.node)
             if !node.isAvailable { notes.append(node.whatWaits) }
             message.note = notes.joined(separator: "; ")
             return message
         }
-    }
-
-    /// Describes what happens to a volume that its replica stops using; nil if the replica keeps it.
-    private static func note(on volume: VolumeID, _ step: AppPlan.Step, _ desired: DesiredApp?) -> String? {
-        let service = desired?.app.service(named: volume.replica.service)
-        guard !volume.isOfImage else { return service == nil ? "deletes volume \(volume)" : nil }
-        let has = step.action != .remove && service?.volumes.contains { $0.name == volume.name } == true
-        return has ? nil : "volume \(volume) stays, unused"
     }
 }
 

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import StellarAPI
 import StellarAgent
 import StellarCore
@@ -64,6 +65,28 @@ struct RemoteNode: AppNode {
     func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         let request = PeerAppRestartRequest.with { $0.slots = ids.map(\.description) }
         return try await outcome(progress) { client, receive in try await client.restart(request, receive) }
+    }
+
+    /// Has no deadline. If the node dies, the connection's keepalive ends the call.
+    func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry] {
+        var outcome: PeerVolumeOutcome?
+        do {
+            var client = try await clients.client(view, limit: nil)
+            client.options.metadata[Requester.header] = Requester.current.relayed
+            try await client.peerVolumes.perform(.with { $0.json = Data(request.encoded) }) { event in
+                if event.hasOutcome { outcome = event.outcome }
+                if let update = VolumeProgress(Array(event.progress)) { progress(update) }
+            }
+        } catch {
+            throw NodeUnreachable(reason: Cause(of: error))
+        }
+        guard let outcome else {
+            throw NodeUnreachable(reason: Cause(.unavailable, "\(view.address) ended the call without an outcome"))
+        }
+        if outcome.hasFailure {
+            throw Cause(ErrorCode(rawValue: Int(outcome.failure.code)) ?? .unknown, outcome.failure.reason)
+        }
+        return outcome.entries.map(\.entry)
     }
 
     private typealias Receive = @Sendable (PeerAppEvent) async throws -> Void

@@ -13,6 +13,8 @@ import StellarSystem
 struct HostExaminer: Sendable {
     private static let programFolders = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
     private static let proxy = "caddy (for the proxy)"
+    private static let rsync = "rsync (to copy and move volumes)"
+    private static let zstd = "zstd (to restore zstd archives)"
     private static let attemptLimit = Duration.seconds(10)
     /// The daemon collects its problems within this.
     private static let callLimit = Duration.seconds(5)
@@ -129,9 +131,12 @@ struct HostExaminer: Sendable {
             ),
             (LogProgram.name, LogProgram.folders, "copy it from Stellar's release to the folder of stellar"),
             (Self.proxy, host, "apt-get install caddy"),
+            (Self.rsync, "/usr/bin:/bin", "apt-get install rsync"),
+            (Self.zstd, "/usr/bin:/bin", "apt-get install zstd"),
         ].map { name, folders, remedy in
             let isThere = ProgramSearch.path(of: String(name.prefix { $0 != " " }), in: folders) != nil
-            return .init(name: name, remedy: remedy, isThere: isThere, isOptional: name == Self.proxy)
+            let isOptional = [Self.proxy, Self.rsync, Self.zstd].contains(name)
+            return .init(name: name, remedy: remedy, isThere: isThere, isOptional: isOptional)
         }
     }
 

@@ -22,13 +22,9 @@ struct ContainerdPort: RuntimePort {
     var policy: PrivilegePolicy
     /// Has the sockets of apps.
     var stateDirectory: String
-    /// The folder of this node's volumes; nil makes none.
-    var volumes: String?
+    /// The directory with this node's volumes.
+    var volumes: String
     let reservations = DataReservations()
-    /// Makes a container, while nobody changes the volumes of its replica.
-    var usingVolumes: @Sendable (ContainerID, @Sendable () async throws -> Void) async throws -> Void = {
-        try await $1()
-    }
 
     func waitForPendingWork() async throws {
         try await runtime.waitForPendingWork()
@@ -53,8 +49,8 @@ struct ContainerdPort: RuntimePort {
         try await runtime.hasImage(reference, snapshotter: snapshotter) != nil
     }
 
-    func declaresVolumes(_ reference: String) async throws -> Bool {
-        try await runtime.declaresVolumes(reference)
+    func declaredVolumes(_ reference: String) async throws -> [String] {
+        try await runtime.imageConfiguration(reference).volumes
     }
 
     func pull(
@@ -99,7 +95,8 @@ struct ContainerdPort: RuntimePort {
             extensions: Self.extensions(slot)
         )
         specification.userNamespace = ContainerNetwork.userNamespacePath(beside: namespace)
-        try await usingVolumes(slot.id) { [runtime, specification] in try await runtime.create(specification) }
+        specification.volumeOwner = slot.volumeOwner
+        try await runtime.create(specification)
     }
 
     func relabel(_ slot: Slot, replacing old: Labels) async throws {

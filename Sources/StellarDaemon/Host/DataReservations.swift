@@ -7,42 +7,55 @@ import Synchronization
 ///
 /// The lock files of databases do not prevent that: they hold a process id, which means nothing in another container.
 final class DataReservations: Sendable {
-    private let reserved = Mutex<Set<ContainerID>>([])
+    /// The value says whether the reservation covers all replicas of the service.
+    private let reserved = Mutex<[ContainerID: Bool]>([:])
     /// Held while a replica's task is created or its data is reserved.
     private let lock = KeyedLock<ContainerID>()
 
     /// Reserves a replica's data for `sctl run` until ``release(_:)``.
     ///
-    /// - Parameter isRunning: Whether the replica has a process.
-    /// - Throws: ``ClusterError`` (failedPrecondition) if the replica or another `sctl run` is using the data.
-    func reserve(_ replica: ContainerID, isRunning: () async throws -> Bool) async throws {
+    /// - Parameters:
+    ///   - wholeService: whether all replicas of the service use the same data.
+    ///   - running: returns the containers that have a process.
+    /// - Throws: ``ClusterError`` (failedPrecondition) if a replica or another `sctl run` is using the data.
+    func reserve(_ replica: ContainerID, wholeService: Bool, running: () async throws -> [ContainerID]) async throws {
         try await lock.withLock(replica) {
             let service = "\(replica.app).\(replica.service)"
-            guard try await !isRunning() else {
+            let users = try await running().filter { !$0.isTemporary }
+            if let user = users.first(where: { Self.covers($0, reserved: replica, wholeService: wholeService) }) {
                 throw ClusterError(
                     .failedPrecondition,
-                    "cannot run the command of \(service) a second time: \(replica) is using its data, and two copies could "
+                    "cannot run the command of \(service) a second time: \(user) is using its data, and two copies could "
                         + "corrupt it. Give another command (sctl run \(service) -- COMMAND), or first: sctl apps stop \(service)"
                 )
             }
-            guard reserved.withLock({ $0.insert(replica).inserted }) else { throw Self.inUse(replica) }
+            try checkFree(replica)
+            reserved.withLock { $0[replica] = wholeService }
         }
     }
 
     func release(_ replica: ContainerID) {
-        reserved.withLock { _ = $0.remove(replica) }
+        reserved.withLock { $0[replica] = nil }
     }
 
     /// Runs `createTask` for a replica, unless its data is reserved.
     func starting(_ replica: ContainerID, createTask: () async throws -> UInt32) async throws -> UInt32 {
         try await lock.withLock(replica) {
-            guard !reserved.withLock({ $0.contains(replica) }) else { throw Self.inUse(replica) }
+            if !replica.isTemporary { try checkFree(replica) }
             return try await createTask()
         }
     }
 
-    private static func inUse(_ replica: ContainerID) -> ClusterError {
-        ClusterError(
+    private static func covers(_ id: ContainerID, reserved: ContainerID, wholeService: Bool) -> Bool {
+        id == reserved || wholeService && id.app == reserved.app && id.service == reserved.service
+    }
+
+    private func checkFree(_ replica: ContainerID) throws {
+        let reservations = reserved.withLock { $0 }
+        guard reservations.contains(where: { Self.covers(replica, reserved: $0.key, wholeService: $0.value) }) else {
+            return
+        }
+        throw ClusterError(
             .failedPrecondition,
             "the data of \(replica) is in use by \"sctl run \(replica.app).\(replica.service)\"; stop that command first"
         )

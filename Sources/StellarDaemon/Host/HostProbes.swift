@@ -16,12 +16,18 @@ struct HostProbes: ProbePort {
     private static let shownBytes = 300
 
     var runtime: ContainerRuntime
+    var freezer: ContainerFreezer?
 
     func check(ofImage reference: String) async throws -> HealthCheck? {
         try await runtime.imageConfiguration(reference).healthCheck
     }
 
     func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
+        guard let freezer else { return await probe(check, id, at: address) }
+        return await freezer.unlessFrozen(id) { await probe(check, id, at: address) } ?? .unknown
+    }
+
+    private func probe(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
         let finding: ProbeResult
         switch (check.probe, address) {
         case (.exec(let command), _): finding = await exec(command, id, check.timeout)

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
@@ -36,11 +37,7 @@ extension ReplicaCommands {
         let id = container.slot.id
         do {
             try await prepare(container.slot, responses)
-            if let replica = ContainerID(start.name), !container.volumes.isEmpty {
-                try await make(container, beside: replica)
-            } else {
-                try await temporary.make(container.slot)
-            }
+            try await volumes.using(container.volumes) { try await temporary.make(container.slot) }
             try await run(start, id, requests, responses)
             await temporary.remove(id)
         } catch {
@@ -53,24 +50,19 @@ extension ReplicaCommands {
     ///
     /// - Returns: The replica to release afterwards, or nil if nothing was reserved.
     private func reserveData(of container: Separate, for start: ReplicaExecStart) async throws -> ContainerID? {
-        let canWrite = container.volumes.contains { !$0.readOnly } || !container.slot.service.writableFolders.isEmpty
-        guard start.command.isEmpty, canWrite, let replica = ContainerID(start.name) else { return nil }
-        try await reservations.reserve(replica) {
-            try await runtime.container(replica.description)?.task.map { $0.status != .stopped } ?? false
+        let service = container.slot.service
+        let written = service.volumes.filter { !$0.readOnly }
+        guard start.command.isEmpty, !written.isEmpty || !service.writableFolders.isEmpty,
+            let replica = container.slot.volumeOwner
+        else { return nil }
+        let isShared = written.contains { $0.scope != .replica }
+        // The keeper's lock keeps the service's other replicas from starting meanwhile.
+        try await volumes.using(container.volumes) {
+            try await reservations.reserve(replica, wholeService: isShared) {
+                try await runtime.containers(filters: []).filter(\.hasProcess).compactMap { ContainerID($0.id) }
+            }
         }
         return replica
-    }
-
-    private func make(_ container: Separate, beside replica: ContainerID) async throws {
-        try await temporary.mount(container.volumes, replica) { mounts in
-            var slot = container.slot
-            slot.service.mounts += mounts
-            try await temporary.make(slot)
-        }
-        // Who began to change them meanwhile has not seen this container.
-        guard form(of: replica.description)?.volumes == container.volumes, !temporary.isChanging(replica),
-            search.cache.current.apps[replica.app]?.isMovingVolumes(of: replica) != true
-        else { throw ClusterError(.aborted, "\(replica) or its volumes change now; try again in a moment") }
     }
 
     private func prepare(_ slot: Slot, _ responses: Responses) async throws {
@@ -104,8 +96,8 @@ extension ReplicaCommands {
     private struct Separate {
         var slot: Slot
         var node: String
-        /// Those of the service that it is like.
-        var volumes: [Volume] = []
+
+        var volumes: [VolumeID] { slot.volumeOwner.map(slot.service.volumeIDs(of:)) ?? [] }
     }
 
     private func container(of start: ReplicaExecStart) throws -> Separate {
@@ -140,18 +132,23 @@ extension ReplicaCommands {
         }
         // One that runs; else where it would run.
         let found = try? search.find(start.name, on: start.node)
+        let placed = desired.assignment.entries.first { selection.contains($0.slot) }?.slot
         let replica =
-            found?.id ?? ContainerID(app: selection.app, service: services[0], replica: selection.replica ?? 0)
-        let home = search.cache.store.volumes().first { $0.id.replica == replica && !$0.id.isOfImage }?.node
-        let node = found?.node ?? (start.node.isEmpty ? home ?? cluster.own.id : start.node)
+            found?.id ?? placed
+            ?? ContainerID(app: selection.app, service: services[0], replica: selection.replica ?? 0)
         start.name = replica.description
         guard var service = form(of: start.name) else { throw ClusterError(.notFound, "\(start.name) not found") }
         // The app may have changed since the check above.
         try Requester.current.checkAccess(to: App(name: replica.app, services: [service]))
-        let volumes = service.volumes
-        (service.volumes, service.ports, service.healthCheck, service.hasInit) = ([], [], nil, false)
-        let id = try Self.newID(app: replica.app, service: replica.service)
-        return Separate(slot: Slot(id: id, service: service), node: node, volumes: volumes)
+        // The image's own volumes stay with the replica, so that the command starts with the image's files there.
+        service.volumes.removeAll(where: \.isOfImage)
+        service.ports = []
+        service.healthCheck = nil
+        service.hasInit = false
+        let home = service.volumeIDs(of: replica).lazy.compactMap { desired.volumes.primary(of: $0)?.node }.first
+        var slot = Slot(id: try Self.newID(app: replica.app, service: replica.service), service: service)
+        slot.volumeOwner = replica
+        return Separate(slot: slot, node: start.node.isEmpty ? home ?? found?.node ?? cluster.own.id : start.node)
     }
 
     /// The service as a replica has it now; during a rollout, that may be the form from before.

@@ -1,5 +1,6 @@
 import NIOCore
 import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
@@ -21,6 +22,7 @@ struct ReplicaCommands: Sendable {
     var search: ReplicaSearch
     var runtime: ContainerRuntime
     var temporary: TemporaryContainers
+    var volumes: VolumeKeeper
     var reservations: DataReservations
 
     /// Returns when the command has ended. It is ended with the call.

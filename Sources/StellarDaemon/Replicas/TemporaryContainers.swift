@@ -10,8 +10,4 @@ struct TemporaryContainers: Sendable {
     var remove: @Sendable (ContainerID) async -> Void
     /// The address of one; nil if it has none or no longer exists.
     var address: @Sendable (ContainerID) async -> IPv4Address?
-    /// Has a container made with the mounts of a replica's volumes (``HostVolumes/mount(_:of:_:)``).
-    var mount: @Sendable ([Volume], ContainerID, _ make: ([Mount]) async throws -> Void) async throws -> Void
-    /// Whether someone changes the volumes of a replica now.
-    var isChanging: @Sendable (ContainerID) -> Bool
 }

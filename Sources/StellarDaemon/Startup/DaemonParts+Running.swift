@@ -9,6 +9,7 @@ extension DaemonParts {
     func prepareHost() async throws {
         try await network.prepare(context)
         try await network.files.prepareDirectory()
+        await runtime.volumes.recover()
         try await runtime.reconciler.load()
         await network.nodeNetwork.onSubnetChange { [runtime] in try await runtime.reconciler.readdress() }
         // Before the API, so that the first container finds a node that is alone, or comes back, ready; the nameserver too.
@@ -46,7 +47,7 @@ extension DaemonParts {
                 clock: context.clock,
                 logger: context.logger("cluster")
             ),
-            VolumeKeeper(volumes: runtime.volumes, reconciler: runtime.reconciler), RecordService(directory: directory),
+            RecordService(directory: directory),
             NetworkKeeper(network: network.nodeNetwork),
             ProxyKeeper(proxy: traffic.proxy), MessageService(bus: bus, cluster: operations),
             PortKeeper(ports: traffic.ports), runtime.guards, MemoryService(),

@@ -26,6 +26,7 @@ extension DaemonParts {
                 health: health,
                 runtime: runtime,
                 permissions: control.permissions,
+                cache: self.runtime.reconciler.cache,
                 others: [NodeScheduleMethod(apps: apps).method]
             ).service,
             AccessService(parts: control.access, cluster: operations, securing: control.securing).service,
@@ -72,6 +73,11 @@ extension DaemonParts {
         let reconciler = runtime.reconciler
         return [
             PeerAppsService(node: LocalNode(reconciler: reconciler)).service,
+            PeerVolumesService(
+                node: LocalNode(reconciler: reconciler),
+                host: runtime.volumes,
+                permissions: control.permissions
+            ).service,
             StoreExchangeService(store: disk.store).service,
             PeerNodeService(
                 cluster: operations,
@@ -82,7 +88,6 @@ extension DaemonParts {
                 lease: { await reconciler.grant($0, to: $1, sent: $2) },
                 meter: meter,
                 volumes: volumes,
-                permissions: control.permissions,
                 bus: bus,
                 admissions: control.access?.admissions,
                 rotation: control.access?.rotation,
@@ -92,7 +97,7 @@ extension DaemonParts {
     }
 
     private var volumes: VolumeOperations {
-        VolumeOperations(cluster: operations, host: runtime.volumes, apps: apps)
+        VolumeOperations(cluster: operations, host: runtime.volumes, keeper: runtime.reconciler.volumes, apps: apps)
     }
 
     private var meter: ReplicaMeter {
@@ -118,9 +123,7 @@ extension DaemonParts {
             remove: { [reconciler = runtime.reconciler] in await reconciler.remove(temporary: $0) },
             address: { [addresses = runtime.reconciler.addresses, own = operations.own.id] in
                 await addresses.address(of: $0.description, node: own)
-            },
-            mount: { [volumes = runtime.volumes] in try await volumes.mount($0, of: $1, $2) },
-            isChanging: { [volumes = runtime.volumes] in volumes.isChanging($0) }
+            }
         )
         return ReplicaService(
             logs: logs(.output),
@@ -130,6 +133,7 @@ extension DaemonParts {
                 search: search,
                 runtime: runtime.runtime,
                 temporary: temporary,
+                volumes: runtime.reconciler.volumes,
                 reservations: runtime.port.reservations
             ),
             connections: ReplicaConnections(

@@ -159,16 +159,6 @@ struct RecordService: Service {
     }
 }
 
-/// Reports this node's volumes, and removes those that went with their services.
-struct VolumeKeeper: Service {
-    var volumes: HostVolumes
-    var reconciler: Reconciler
-
-    func run() async throws {
-        await cancelWhenGracefulShutdown { await volumes.run { await reconciler.knowsApps } }
-    }
-}
-
 /// Leads published ports to the replicas that run. They stay when the daemon stops.
 struct PortKeeper: Service {
     var ports: NodePorts

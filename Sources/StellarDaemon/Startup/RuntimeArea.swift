@@ -1,9 +1,11 @@
 import Logging
 import StellarAgent
 import StellarCore
+import StellarOrchestrator
 import StellarRuntime
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// The containers of this node: containerd, and the control plane that acts on it.
 struct RuntimeArea: Sendable {
@@ -30,21 +32,22 @@ struct RuntimeArea: Sendable {
             logger: context.logger("runtime")
         )
         context.resources.add { await runtime.close() }
-        let volumes = HostVolumes(
-            directory: "\(configuration.dataDirectory)/volumes",
-            node: context.node.id,
-            cache: cache,
-            policy: context.privilegePolicy,
-            containers: { try await runtime.containers(filters: []) },
-            clock: context.clock,
-            logger: context.logger("volumes")
-        )
-        context.problems.register(.node) { volumes.problems }
-        let port = port(configuration, runtime, volumes)
+        let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
+        let port = port(context, runtime: runtime, volumes: volumes)
         let guards = ContainerGuards(context, disk, network.network, cache)
-        let runner = runner(configuration, port, network, guards)
-        let plane = controlPlane(context, disk, network, runner, gossip: gossip, traffic: traffic, leases: leases)
+        let runner = runner(configuration, port, network, guards, freezer: volumes.freezer)
+        let plane = controlPlane(
+            context,
+            disk,
+            network,
+            runner,
+            volumes: volumes,
+            gossip: gossip,
+            traffic: traffic,
+            leases: leases
+        )
         let reconciler = plane.agent
+        context.problems.register(.node) { await reconciler.volumes.problems + plane.orchestrator.problems }
         context.problems.register(.node) { [LogProgram.problem].compactMap { $0 } }
         context.problems.register(.node) {
             await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
@@ -52,28 +55,49 @@ struct RuntimeArea: Sendable {
         return RuntimeArea(runtime: runtime, port: port, controlPlane: plane, volumes: volumes, guards: guards)
     }
 
+    private static func volumes(
+        _ context: DaemonContext,
+        runtime: ContainerRuntime,
+        clients: NodeClients
+    ) -> HostVolumes {
+        HostVolumes(
+            directory: "\(context.configuration.dataDirectory)/volumes",
+            containers: runtime,
+            freezer: ContainerFreezer(
+                runtime: runtime,
+                directory: "\(context.configuration.stateDirectory)/frozen",
+                clock: context.clock,
+                logger: context.logger("volumes")
+            ),
+            receivers: clients,
+            logger: context.logger("volumes")
+        )
+    }
+
     private static func runner(
         _ configuration: DaemonConfiguration,
         _ port: ContainerdPort,
         _ network: NetworkArea,
-        _ guards: ContainerGuards
+        _ guards: ContainerGuards,
+        freezer: ContainerFreezer
     ) -> SlotRunner {
         SlotRunner(
             runtime: port,
             network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),
-            probes: HostProbes(runtime: port.runtime),
+            probes: HostProbes(runtime: port.runtime, freezer: freezer),
             puller: ImagePuller(runtime: port),
             sandbox: guards
         )
     }
 
     private static func port(
-        _ configuration: DaemonConfiguration,
-        _ runtime: ContainerRuntime,
-        _ volumes: HostVolumes
+        _ context: DaemonContext,
+        runtime: ContainerRuntime,
+        volumes: HostVolumes
     ) -> ContainerdPort {
+        let configuration = context.configuration
         var pullOptions = PullOptions()
         if !configuration.registryHostsDirectories.isEmpty {
             pullOptions.registry.hostsDirectories = configuration.registryHostsDirectories
@@ -82,10 +106,9 @@ struct RuntimeArea: Sendable {
             runtime: runtime,
             pullOptions: pullOptions,
             allowedRuntimes: configuration.allowedRuntimes,
-            policy: volumes.policy,
+            policy: context.privilegePolicy,
             stateDirectory: configuration.stateDirectory,
-            volumes: volumes.folders.directory,
-            usingVolumes: { try await volumes.using($0, $1) }
+            volumes: volumes.folders.directory
         )
     }
 
@@ -94,6 +117,7 @@ struct RuntimeArea: Sendable {
         _ disk: StoreArea,
         _ network: NetworkArea,
         _ runner: SlotRunner,
+        volumes: HostVolumes,
         gossip: NodeGossip,
         traffic: NodeTraffic,
         leases: Leases
@@ -106,6 +130,8 @@ struct RuntimeArea: Sendable {
             directory: disk.directory,
             runner: runner,
             leases: leases,
+            volumes: volumes,
+            policy: context.privilegePolicy,
             cluster: AgentCluster(gossip: gossip, store: disk.store, replicaDrain: traffic.replicaDrain),
             environment: ClusterEnvironment(
                 cluster: traffic.cluster,
@@ -114,6 +140,7 @@ struct RuntimeArea: Sendable {
                 portHolder: network.portHolder
             ),
             events: EventLog(HostFiles(dataDirectory: context.configuration.dataDirectory).events),
+            random: .system,
             clock: context.clock,
             logger: context.logger
         )

@@ -1,274 +1,202 @@
-import Glibc
 import Logging
 import NIOCore
-import StellarAPI
+import StellarAgent
 import StellarCore
 import StellarRuntime
 import StellarState
-import StellarStore
 import StellarSystem
 
-/// This node's volumes: folders on its disk, which it reports to the other nodes.
-///
-/// A volume stays when its app goes. Those that images declare go with their service.
-struct HostVolumes: Sendable {
-    /// How often the folders are compared with what this node reports: people may delete some by hand.
-    private static let period = Duration.seconds(15)
-
-    var folders: VolumeFolders
-    var node: String
-    var cache: LiveAppCache
-    var policy: PrivilegePolicy
-    /// All containers of this node, also those of single commands.
-    var containers: @Sendable () async throws -> [ContainerInfo]
-    let clock: HostClock
-    private let leftoverCleanup: Controller
-    private let imageVolumeCleanup: Controller
-    private let reports: Controller
-    /// Held while the volumes of a replica are changed, or its container is made.
-    private let turn = KeyedLock<ContainerID>()
-    /// Held while a container is made that has volumes of a replica: its own, or that of a command beside it.
-    private let mounting = KeyedLock<ContainerID>()
-    private let reporting = KeyedLock<Int>()
+/// The volumes on this host's disk. This type checks no roles.
+struct HostVolumes: VolumePort {
+    let folders: VolumeFolders
+    let freezer: ContainerFreezer
+    private let containers: any VolumeContainers
+    private let receivers: any VolumeReceivers
+    private let uploader: VolumeUploader
+    private let logger: Logger
+    /// Serializes the calls to ``VolumeDisk``.
+    private let lock = KeyedLock<Int>()
 
     init(
         directory: String,
-        node: String,
-        cache: LiveAppCache,
-        policy: PrivilegePolicy,
-        containers: @escaping @Sendable () async throws -> [ContainerInfo],
-        clock: HostClock = .system,
+        containers: any VolumeContainers,
+        freezer: ContainerFreezer,
+        receivers: any VolumeReceivers,
         logger: Logger
     ) {
-        (folders, self.node, self.cache) = (VolumeFolders(directory: directory), node, cache)
+        folders = VolumeFolders(directory: directory)
+        uploader = VolumeUploader(folders: folders)
         self.containers = containers
-        self.clock = clock
-        leftoverCleanup = Controller(failure: "cannot remove unfinished volumes", clock: clock, logger: logger)
-        imageVolumeCleanup = Controller(failure: "cannot remove a volume of an image", clock: clock, logger: logger)
-        reports = Controller(failure: "cannot report volumes", interval: Self.period, clock: clock, logger: logger)
-        self.policy = policy
+        self.freezer = freezer
+        self.receivers = receivers
+        self.logger = logger
     }
 
-    private var store: any StorePort { cache.store }
-
-    var problems: [String] { leftoverCleanup.problems + imageVolumeCleanup.problems + reports.problems }
-
-    /// Works until cancelled.
-    ///
-    /// - Parameter knowsApps: whether this node has the records of all apps.
-    func run(knowsApps: @Sendable () async -> Bool) async {
-        await reports.run {
-            if !leftoverCleanup.lastRunSucceeded {
-                await leftoverCleanup.attempt { try await folders.removeUnfinished() }
-            }
-            if await knowsApps() { await imageVolumeCleanup.attempt { try await removeOfEndedServices() } }
-            try await writeReport(usedBy: nil)
+    /// Starts to clean up after the previous daemon. Call this before anything is staged.
+    func recover() async {
+        do {
+            try freezer.recover()
+            removeInBackground(try await onDisk { try $0.abandonStaging(token: nil) })
+        } catch {
+            warn(error)
         }
     }
 
-    /// Writes what the other nodes should know.
-    ///
-    /// - Parameter replica: a container was just made for it.
-    func report(usedBy replica: ContainerID? = nil) async {
-        await reports.attempt { try await writeReport(usedBy: replica) }
-    }
-
-    private func writeReport(usedBy replica: ContainerID?) async throws {
-        try await reporting.withLock(0) {
-            let now = clock.unixSeconds
-            let known = Dictionary(store.volumes(of: node).map { ($0.id, $0.status) }) { first, _ in first }
-            var statuses: [VolumeID: VolumeStatus] = [:]
-            for id in try folders.ids() {
-                var status = known[id] ?? VolumeStatus(createdAt: now)
-                // A copy inherits the mark of its source.
-                let wasMarked =
-                    known[id].map { $0.needsAdmin == true }
-                    ?? store.volumes().contains { $0.id == id && $0.status.needsAdmin == true }
-                status.needsAdmin = needsAdmin(id) ?? wasMarked ? true : nil
-                if id.replica == replica { status.usedAt = now }
-                statuses[id] = status
-            }
-            let ids = Set(known.keys).union(statuses.keys).filter { known[$0] != statuses[$0] }.sorted()
-            guard !ids.isEmpty else { return }
-            try await store.write(ids.map { Tables.volumes.put(statuses[$0], at: NestedKey(node, $0)) })
+    private func onDisk<Result: Sendable>(
+        _ body: @escaping @Sendable (VolumeDisk) throws -> Result
+    ) async throws -> Result {
+        try await lock.withUncancelledLock(0) {
+            try await VolumeFolders.blocking { [folders] in try body(VolumeDisk(folders: folders)) }
         }
     }
 
-    private func removeOfEndedServices() async throws {
-        let cache = cache.current
-        for id in try folders.ids() where id.isOfImage && cache.undecodable[id.replica.app] == nil {
-            let forms = cache.apps[id.replica.app]?.specs ?? []
-            guard !forms.contains(where: { $0.service(named: id.replica.service) != nil }) else { continue }
-            try await turn.withLock(id.replica) {
-                if try await !isUsed(id) { try await folders.remove(id) }
+    private func removeInBackground(_ paths: [String]) {
+        guard !paths.isEmpty else { return }
+        Task {
+            do { try await VolumeFolders.remove(paths) } catch { warn(error) }
+        }
+    }
+
+    private func warn(_ error: any Error) {
+        logger.warning("cannot clean up the volumes directory", metadata: ["reason": "\(Cause(of: error).message)"])
+    }
+
+    // MARK: VolumePort
+
+    func diskID() async throws -> String { try await onDisk { try $0.diskID() } }
+    func volumes(of app: String?) async throws -> [VolumeStatus] { try await onDisk { try $0.volumes(of: app) } }
+    func hasEverHad(_ id: String) async throws -> Bool { try await onDisk { $0.hasEverHad(id) } }
+    func write(_ status: VolumeStatus) async throws { try await onDisk { try $0.write(status) } }
+    func trashed() async throws -> [TrashedVolume] { try await onDisk { try $0.trashed() } }
+    func isLowOnSpace() async -> Bool { (try? await onDisk { $0.isLowOnSpace() }) ?? false }
+
+    func install(_ source: VolumeSource, as status: VolumeStatus, displaced: DisplacedData) async throws {
+        if status.role == .primary {
+            // Only a new container fills a blank volume, and checks that its subpath is not a link.
+            for container in try await mounting([status.volume]) where !container.hasProcess {
+                try await containers.delete(container.id)
             }
         }
+        if case .staged = source { try await VolumeFolders.blocking { try VolumeFolders.flush(folders.directory) } }
+        removeInBackground(try await onDisk { try $0.install(source, as: status, displaced: displaced) })
+        uploader.forget(status.volume)
+        if case .volume(let old) = source { uploader.forget(old) }
     }
 
-    // MARK: Access
-
-    /// Whether an admin has deployed the volume's service with privileges. nil keeps the mark: only admins set or clear it.
-    private func needsAdmin(_ id: VolumeID) -> Bool? {
-        guard let desired = cache.current.apps[id.replica.app], !desired.isRestricted else { return nil }
-        return desired.app.service(named: id.replica.service).map { policy.needsAdmin(containerOf: $0) }
+    func discardStaging(token: String) async {
+        do {
+            try await VolumeFolders.remove(try await onDisk { try $0.abandonStaging(token: token) })
+        } catch {
+            warn(error)
+        }
     }
 
-    /// Checks that a requester may use the volumes of a replica, on any node.
-    func checkAccess(toVolumesOf replica: ContainerID) throws {
-        let requester = Requester.current
-        guard !requester.isAdmin else { return }
-        try requester.checkAccess(toExisting: cache.current.apps[replica.app])
-        for volume in store.volumes() where volume.id.replica == replica { try volume.checkAccess(by: requester) }
+    func trash(_ item: TrashedVolume) async throws {
+        removeInBackground(try await onDisk { try $0.moveToTrash(item) })
+        uploader.forget(item.status.volume)
     }
 
-    // MARK: Containers
+    func purge(_ item: String) async throws { try await VolumeFolders.remove(try await onDisk { try $0.purge(item) }) }
 
-    /// Makes the container of a replica, while nobody changes its volumes.
-    func using(_ replica: ContainerID, _ make: () async throws -> Void) async throws {
-        if cache.current.apps[replica.app]?.isRestricted == true {
-            // The node that accepted the deploy may not have known of these volumes.
-            for volume in store.volumes(of: node) where volume.id.replica == replica {
-                try volume.checkAccess(by: Requester(role: .deploy))
+    func users(of volumes: [VolumeID]) async throws -> [ContainerID] {
+        try await mounting(volumes).filter(\.hasProcess).compactMap { ContainerID($0.id) }.sorted()
+    }
+
+    private func mounting(_ volumes: [VolumeID]) async throws -> [ContainerInfo] {
+        try await containers.containers(filters: []).filter { container in
+            guard let app = ContainerID(container.id)?.app, volumes.contains(where: { $0.app == app }) else {
+                return false
             }
-        }
-        try await turn.withLock(replica) { try await mounting.withLock(replica) { try await make() } }
-        if !replica.isTemporary { await report(usedBy: replica) }
-    }
-
-    /// Whether someone changes the volumes of a replica now.
-    func isChanging(_ replica: ContainerID) -> Bool { turn.isHeld(replica) }
-
-    /// Makes a container beside a replica, while no other one can put a link in the place of a folder that it gets.
-    ///
-    /// - Parameter make: gets the mounts of the volumes, and makes the container with its task. Those that the replica has not
-    ///   used yet are missing.
-    func mount(_ volumes: [Volume], of replica: ContainerID, _ make: ([Mount]) async throws -> Void) async throws {
-        try await mounting.withLock(replica) {
-            try checkAccess(toVolumesOf: replica)
-            // In this order: a container may make a link and end.
-            let others = try await containers()
-            let mounts = volumes.compactMap { folders.mount($0, of: replica) }
-            if let other = others.first(where: { folders.nests($0, with: mounts) }) {
-                throw ClusterError(
-                    .aborted,
-                    "\(other.id) still has a volume of \(replica) with another subpath; try again when it has ended"
-                )
-            }
-            try await make(mounts)
+            return folders.isAnyMounted(of: volumes, in: container)
         }
     }
 
-    /// Whether a container has the volume: that of its replica, whatever it does, or that of a command beside it.
-    private func isUsed(_ id: VolumeID) async throws -> Bool {
-        try await containers().contains { container in
-            guard let user = ContainerID(container.id) else { return false }
-            return user == id.replica || user.isTemporary && folders.has(container, id)
-        }
+    func whileFrozen<Result: Sendable>(
+        _ containers: [ContainerID],
+        _ body: @Sendable () async throws -> Result
+    ) async throws -> Result {
+        try await freezer.whileFrozen(containers, body)
     }
 
-    private func requireUnused(_ id: VolumeID) async throws {
-        guard try await isUsed(id) else { return }
-        let replica = id.replica
-        throw ClusterError(
-            .failedPrecondition,
-            "volume \(id) is used on \(node); first: sctl apps stop \(replica.app).\(replica.service)"
+    func send(
+        _ volume: VolumeID,
+        to node: NodeView,
+        token: String,
+        isFinal: Bool,
+        progress: @escaping @Sendable (UInt64) -> Void
+    ) async throws -> UInt64 {
+        let receiver = receivers.receiver(of: volume, on: node, token: token)
+        return try await uploader.send(
+            volume,
+            to: node.id,
+            receiver: receiver,
+            token: token,
+            isFinal: isFinal,
+            progress: progress
         )
     }
 
-    // MARK: For people
+    // MARK: For the API
 
-    func create(_ id: VolumeID) async throws {
-        try await turn.withLock(id.replica) {
-            try checkAccess(toVolumesOf: id.replica)
-            guard access(folders.path(id), F_OK) != 0 else {
-                throw ClusterError(.alreadyExists, "volume \(id) exists on \(node)")
-            }
-            try await finish(try folders.beginBlank(), id)
-        }
+    /// See `TransferReceiver.snapshot()`.
+    func snapshot(of id: VolumeID) async throws -> String? {
+        try await onDisk { $0.status(in: $0.folders.home(id)) }.map { $0.snapshot ?? "" }
     }
 
-    func delete(_ id: VolumeID) async throws {
-        try await turn.withLock(id.replica) {
-            try checkAccess(toVolumesOf: id.replica)
-            try await requireUnused(id)
-            try await folders.remove(id)
-        }
-        await report()
-    }
-
+    /// The disk space that a volume uses, in bytes.
     func size(_ id: VolumeID) async throws -> UInt64 { try await folders.size(id) }
 
-    /// Reads the volume as a tar archive.
-    ///
-    /// - Parameter exclusively: Refuses while a container has the volume, and lets none start before the end.
-    /// - Returns: the checksum.
-    func pack(
-        _ id: VolumeID,
-        exclusively: Bool,
-        _ body: (ByteBuffer) async throws -> Void
-    ) async throws -> ContentDigest {
-        try checkAccess(toVolumesOf: id.replica)
-        guard access(folders.path(id), F_OK) == 0 else { throw ClusterError(.notFound, "\(node) has no volume \(id)") }
-        guard exclusively else { return try await pack(id, body) }
-        return try await turn.withLock(id.replica) {
-            try await requireUnused(id)
-            return try await pack(id, body)
-        }
-    }
-
-    private func pack(_ id: VolumeID, _ body: (ByteBuffer) async throws -> Void) async throws -> ContentDigest {
-        var archive = ArchiveChecksum()
-        try await folders.pack(id) { bytes in
-            archive.add(bytes)
+    /// Reads a volume as a tar archive, and returns its checksum.
+    func pack(_ id: VolumeID, _ body: (ByteBuffer) async throws -> Void) async throws -> ContentDigest {
+        var hasher = ContentHasher(.sha256)
+        try await VolumeArchive.pack(folders.data(id)) { bytes in
+            bytes.withUnsafeReadableBytes { hasher.update(raw: $0) }
             try await body(bytes)
         }
-        return archive.checksum()
+        return hasher.finish()
     }
 
-    /// Replaces the content of a volume, or makes it. Where anything fails, it is as before.
+    /// Unpacks a tar archive, which may be compressed with gzip or zstd, into a volume's staging directory.
     ///
-    /// - Parameter next: the next bytes of a tar archive, and at last its end.
-    func replace(_ id: VolumeID, _ next: () async throws -> ArchivePart?) async throws {
-        try await turn.withLock(id.replica) {
-            try checkAccess(toVolumesOf: id.replica)
-            try await requireUnused(id)
-            let new = try folders.begin()
-            do {
-                try await unpack(id, into: new, next)
-                // A command beside its replica does not wait for its turn.
-                try await requireUnused(id)
-                try await finish(new, id)
-            } catch {
-                try? await folders.remove([new])
-                throw error
-            }
-        }
-    }
-
-    private func unpack(_ id: VolumeID, into folder: String, _ next: () async throws -> ArchivePart?) async throws {
-        var archive = ArchiveChecksum()
-        var (hasEnded, expected) = (false, ContentDigest?.none)
-        try await VolumeArchive.unpack(into: folder) {
+    /// - Parameter next: returns the next bytes of the archive, and finally its end.
+    func unpack(_ id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
+        let target = try await VolumeFolders.blocking { try folders.stage(id, token: token) }
+        var hasher = ContentHasher(.sha256)
+        var hasEnded = false
+        var expected: ContentDigest?
+        let hasEndMarker = try await VolumeArchive.unpack(into: target) {
             switch try await next() {
             case .data(let bytes):
-                archive.add(bytes)
+                bytes.withUnsafeReadableBytes { hasher.update(raw: $0) }
                 return bytes
             case .end(let digest):
-                (hasEnded, expected) = (true, digest)
+                hasEnded = true
+                expected = digest
                 return nil
             case nil: return nil
             }
         }
-        guard archive.isWhole(expected), hasEnded else {
-            throw ClusterError(.dataLoss, "the archive of \(id) is not complete; nothing was changed")
+        let digest = hasher.finish()
+        guard hasEndMarker, hasEnded, expected ?? digest == digest else {
+            throw Cause(.dataLoss, "the archive of \(id) is not complete; nothing was changed")
         }
     }
+}
 
-    private func finish(_ new: String, _ id: VolumeID) async throws {
-        if let old = try folders.finish(new, id) {
-            // The new content is in use already. What cannot be removed, the next start of the daemon removes.
-            _ = try? await folders.remove([old])
-        }
-        await report()
-    }
+/// The calls to containerd that ``HostVolumes`` needs.
+protocol VolumeContainers: Sendable {
+    func containers(filters: [String]) async throws -> [ContainerInfo]
+    func delete(_ id: String) async throws
+}
+
+extension ContainerRuntime: VolumeContainers {}
+
+/// Connects to the nodes that receive volumes.
+protocol VolumeReceivers: Sendable {
+    func receiver(of volume: VolumeID, on node: NodeView, token: String) -> any TransferReceiver
+}
+
+extension ContainerInfo {
+    /// Whether the container has a process, or is about to start one.
+    var hasProcess: Bool { task.map { $0.status != .stopped } ?? false }
 }

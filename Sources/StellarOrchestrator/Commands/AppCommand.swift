@@ -18,7 +18,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
     case stop(String)
     case start(String)
     case delete(String)
-    /// Adds one replica on a given node, for the original's API.
+    /// Adds one replica on a given node. This exists for compatibility with the API of the original Stellar.
     case addReplica(ContainerID, Service, node: String)
     case rollout(String, RolloutChange)
 
@@ -31,13 +31,13 @@ package enum AppCommand: Sendable, Hashable, Codable {
         /// The digests of ``AppCommand/imagesToResolve(in:)``, by image name.
         var digests: [String: String]
         var placement: PlacementInput
-        /// Seconds since 1970.
+        /// The current time, in seconds since 1970.
         var now: Int64
-        /// Whether the user lacks the role admin.
+        /// Whether the user who issued the command lacks the admin role.
         var isRestricted: Bool
     }
 
-    /// The name that the user gave.
+    /// The command's target as the user typed it: `app`, `app.service` or `app.service.replica`.
     private var name: String {
         switch self {
         case .deploy(let app, _), .update(let app, _), .rollback(let app, _, _): app.name
@@ -46,7 +46,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// The name of the app.
+    /// The name of the app that the command changes.
     package var app: String { String(name.prefix { $0 != "." }) }
 
     /// The one service that the command is about, if any.
@@ -54,7 +54,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
 
     var isDeploy: Bool { if case .deploy = self { true } else { false } }
 
-    /// Whether replicas that have exited are started again.
+    /// Tells the agents whether this command should also restart replicas that have exited (`requested`) or not (`noticed`).
     var occasion: Occasion {
         switch self {
         case .deploy, .rollback, .addReplica: .requested
@@ -78,7 +78,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// The spec that replaces the app's current one; nil for commands that do not bring a spec.
+    /// The spec that replaces the app's spec in `current`; nil for commands without a spec, such as `scale` or `delete`.
     package func spec(given current: DesiredApp?) -> App? {
         switch self {
         case .deploy(var app, let services), .update(var app, let services):
@@ -95,7 +95,8 @@ package enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// Tells the user about services that keep their replica count although the app file does not set it.
+    /// Notes for the user about services that keep a count set with `sctl apps scale`, because the app file omits
+    /// `replicas`.
     package func notes(given current: DesiredApp?) -> [String] {
         zip(spec(given: nil)?.services ?? [], spec(given: current)?.services ?? []).compactMap { given, kept in
             guard given.replicas != kept.replicas else { return nil }
@@ -135,6 +136,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
     /// - Throws: ``AppError`` if the command does not fit the current state, or `PlacementErrors`.
     func apply(to current: DesiredApp?, with inputs: Inputs) throws -> DesiredApp? {
         var next = try change(current, with: inputs)
+        next?.addImageVolumes(inputs.placement.imageVolumes)
         next?.command = summary(given: current)
         next?.isRollbackRequested = self == .rollout(app, .undo)
         return next
@@ -208,7 +210,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
 }
 
 extension Selection {
-    /// - Throws: ``AppError`` with NotFound if the name is not valid.
+    /// Parses `app`, `app.service` or `app.service.replica`. Throws ``AppError`` with NotFound if the name is not valid.
     init(parsing name: String) throws {
         guard let selection = Selection(name) else { throw AppError.notFound(name) }
         self = selection

@@ -5,7 +5,8 @@ import StellarState
 struct CommandChecks {
     let context: OrchestratorContext
 
-    /// Checks the privileges of the specs involved. The API layer has already checked that the role may call the method.
+    /// Throws if the user's role does not allow the app specs and volumes that the command touches. The API layer has
+    /// already checked that the role may call the method.
     func checkAccess(for command: AppCommand) throws {
         let requester = Requester.current
         guard !requester.isAdmin else { return }
@@ -20,18 +21,33 @@ struct CommandChecks {
         }
         let spec = command.spec(given: current)
         if let spec { try requester.checkAccess(to: spec) }
-        // Replacing a privileged app counts too: a rollback would run it on whatever the new revision wrote to its volumes.
+        // The user also needs access to the app being replaced. Otherwise a rollback could run the old, privileged revision
+        // on data that the user's revision wrote to the volumes.
         try requester.checkAccess(toExisting: current)
         if let deploying = store.pendingCommands(on: store.machines, cache)[command.app]?.command.spec(given: current) {
             try requester.checkAccess(to: deploying)
         }
-        for volume in store.volumes()
-        where volume.id.replica.app == command.app && spec?.service(named: volume.id.replica.service) != nil {
-            try volume.checkAccess(by: requester)
+        // Check access to the existing volumes that the new spec could mount. Volumes declared by an image are not in the
+        // spec yet, so include every per-replica volume of the spec's services.
+        for volume in store.volumes(of: command.app) {
+            let service = volume.id.replica.flatMap { spec?.service(named: $0.service) }
+            if service != nil || spec?.services(using: volume.id).isEmpty == false {
+                try volume.status.checkAccess(by: requester)
+            }
         }
     }
 
-    /// Checks that no other app has the spec's hosts or ports, and that the proxy accepts its settings.
+    /// Throws if `next` would give a replica volumes on different nodes, or would start it on an empty volume by mistake.
+    ///
+    /// - Parameter allowsEmpty: skips the check for empty volumes (`--allow-empty-volumes`).
+    func checkVolumes(of next: DesiredApp, replacing previous: DesiredApp?, allowsEmpty: Bool) throws {
+        let catalog = context.cache.volumeCatalog(of: next.app.name)
+        try next.checkVolumesAreTogether(catalog, previous: previous)
+        if !allowsEmpty { try next.checkKeepsData(of: previous, catalog: catalog) }
+    }
+
+    /// Throws if another app already uses one of this app's host names or ports, or if the proxy would reject the app's
+    /// settings.
     func checkConflicts(of app: App) async throws {
         if let (host, holder) = ProxyRoutes.holder(of: app, among: context.cache.current.apps.values) {
             throw AppError(

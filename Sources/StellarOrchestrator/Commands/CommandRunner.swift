@@ -24,23 +24,30 @@ package struct CommandRunner: Sendable {
     private var checks: CommandChecks { CommandChecks(context: context) }
     private var images: ImageResolver { ImageResolver(context: context) }
 
-    /// Runs a command and the rollout that it starts. Cancelling the caller does not cancel either.
+    /// Runs a command and waits for any rollout that it starts. Both continue even if the calling task is cancelled.
     ///
     /// If an image cannot be pulled, nothing changes. If a replica fails to start, the others go on and the agent retries it. A
     /// new app is deleted again if none of its replicas started.
     ///
+    /// - Parameter allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
     /// - Throws: ``AppError``, also if the rollout was rolled back, paused or superseded.
     @discardableResult
-    package func run(_ command: AppCommand, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write? {
-        // Check before cancelling anything, and again under the lock, against the latest records.
+    package func run(
+        _ command: AppCommand,
+        allowsEmptyVolumes: Bool = false,
+        _ progress: @escaping ProgressHandler
+    ) async throws -> AppVersion.Write? {
+        // Check the user's permissions first, so that an unauthorized user cannot cancel another user's pending deploy. The
+        // check is repeated below, once the per-app lock is held and the app's latest records are fetched.
         try checks.checkAccess(for: command)
         let isCancelled = try await cancelEarlierCommand(for: command, progress)
         let requester = Requester.current
         let record = PendingCommand.Record(
             command: command,
             requester: requester.name,
-            isRestricted: !requester.isAdmin
+            isRestricted: !requester.isAdmin,
+            allowsEmptyVolumes: allowsEmptyVolumes
         )
         return try await rollouts.watching(command, progress) {
             try await context.withApp(command.app) {
@@ -57,10 +64,13 @@ package struct CommandRunner: Sendable {
     }
 
     /// Computes the app's state before and after a command, without changing anything.
-    package func dryRun(_ command: AppCommand) async throws -> (before: DesiredApp?, after: DesiredApp?) {
+    package func dryRun(
+        _ command: AppCommand,
+        allowsEmptyVolumes: Bool = false
+    ) async throws -> (before: DesiredApp?, after: DesiredApp?) {
         let current = await latest(command.app)
         let known = current?.images ?? [:]
-        // If the registry is unavailable, assume that no tag was pushed again.
+        // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.
         let digests = try? await images.digests(of: command.imagesToResolve(in: current), in: command.app) { _ in }
         let inputs = AppCommand.Inputs(
             digests: digests ?? known,
@@ -68,7 +78,9 @@ package struct CommandRunner: Sendable {
             now: context.clock.unixSeconds,
             isRestricted: false
         )
-        return (current, try command.apply(to: current, with: inputs))
+        let next = try command.apply(to: current, with: inputs)
+        if let next { try checks.checkVolumes(of: next, replacing: current, allowsEmpty: allowsEmptyVolumes) }
+        return (current, next)
     }
 
     /// The app's state, after fetching its latest records from the other nodes.
@@ -104,8 +116,8 @@ package struct CommandRunner: Sendable {
         return .rollback(item.revision.app, images: item.revision.images, revision: item.id)
     }
 
-    /// Resumes the commands that an earlier run of the daemon did not finish, until cancelled. A node that lost its disk learns
-    /// of them from the other nodes, so they can turn up at any time.
+    /// Resumes this node's commands that were interrupted by a daemon restart. It keeps watching the store until cancelled,
+    /// because a node that lost its disk receives its pending commands later, from other nodes.
     func resumePending() async {
         let controller = Controller(failure: "cannot resume commands", clock: context.clock, logger: context.logger)
         await controller.run(on: [context.store.changes(in: PendingCommand.table)]) {
@@ -132,9 +144,10 @@ package struct CommandRunner: Sendable {
         }
     }
 
-    /// Cancels the pulls of a command that holds the app's lock, if `command` would discard its result anyway.
+    /// Cancels the image pulls of an earlier command for the same app, if `command` (a delete or a different deploy) would
+    /// discard the result anyway. `command` then need not wait for the pulls to release the per-app lock.
     ///
-    /// - Returns: whether there was a command to cancel.
+    /// - Returns: whether an earlier command was cancelled.
     private func cancelEarlierCommand(
         for command: AppCommand,
         _ progress: @escaping ProgressHandler
@@ -145,7 +158,7 @@ package struct CommandRunner: Sendable {
             let earlier = context.store.pendingCommands(on: [context.node.id], cache)[name],
             earlier.command.spec(given: cache.apps[name]) != spec
         else { return false }
-        // The earlier command goes on if this one is invalid.
+        // Validate the new deploy before cancelling the pending one, so that an invalid deploy does not abort a valid one.
         do {
             try await checks.checkConflicts(of: spec)
             _ = try await images.digests(of: spec.services, in: name, progress)
@@ -163,7 +176,8 @@ package struct CommandRunner: Sendable {
     ) async throws -> AppVersion.Write {
         try await pending.publishing(record) {
             let (previous, desired, records) = try await scheduleAndCommit(record, progress)
-            // The rollout controller dispatches each batch itself.
+            // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
+            // controller sends each batch.
             if desired.rollout == nil || desired.rollout == previous?.rollout {
                 let plan = AppPlan(from: previous, to: desired)
                 try await dispatch(records, plan, isNewApp: previous == nil, record.command.occasion, progress)
@@ -196,17 +210,20 @@ package struct CommandRunner: Sendable {
                     guard let target = try command.apply(to: previous, with: inputs) else {
                         throw AppError.notFound(name)
                     }
+                    try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
                     guard let previous, command.spec(given: previous) != nil else { return target }
                     return try target.firstBatch(from: previous, placement)
                 }
             }
-            // An admin may have deployed the app from another node while this command was pulling images.
+            // Check permissions again: while this command was pulling images, an admin may have deployed a privileged
+            // revision of the app from another node.
             if let previous, !previous.app.hasSameSpecs(as: desired.app) {
                 try Requester.current.checkAccess(toExisting: previous)
             }
             let peers = await context.nodes().filter { !$0.isSelf && $0.isAvailable }.map(\.id)
             try pending.checkNotSuperseded(name, since: start, peers: peers)
-            // Write even if nothing changed: an unreachable node may have a different revision.
+            // Write the revision even if it equals the current one, so that it overrides any different revision on an
+            // unreachable node.
             if let records = try await context.writer.writeRevision(of: name, desired, after: basis) {
                 return (previous, desired, records)
             }
@@ -227,7 +244,8 @@ package struct CommandRunner: Sendable {
         let hasRun =
             outcome.failures.count < plan.steps.count { $0.action == .create }
             || outcome.failures.contains(where: \.hasRun)
-        // While the daemon is stopping, every replica fails; the next start tries again.
+        // Delete a new app again if none of its replicas started. Skip this if the task is cancelled: the failures are then
+        // caused by the daemon shutting down, and the next start retries the replicas.
         if isNewApp, !hasRun, !Task.isCancelled, let version = cache.versions[records.app],
             version.command == records.version.command,
             let tombstone = try await context.writer.writeRevision(of: records.app, nil, after: version)
@@ -257,7 +275,8 @@ package struct CommandRunner: Sendable {
                 isRestricted: false
             )
             let desired = try command.apply(to: cache.apps[name], with: inputs)
-            // An app that cannot be decoded can still be deleted.
+            // `cache.basis` throws if the app's records cannot be decoded. Bypass it for a delete, so that a corrupt app can
+            // be removed.
             let basis = try desired == nil ? cache.versions[name] : cache.basis(name).version
             if let records = try await context.writer.writeRevision(of: name, desired, after: basis) {
                 return (cache.apps[name], desired, records)
@@ -266,11 +285,12 @@ package struct CommandRunner: Sendable {
         throw AppError.tooManyConflicts(name)
     }
 
-    /// Returns when every reachable node has removed its containers.
+    /// Deletes an app, service or replica, and returns once every reachable node has removed the affected containers.
     private func delete(_ command: AppCommand, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write {
         let name = command.app
         let peers = await context.nodes().filter { !$0.isSelf }.map(\.id)
-        // A tombstone cancels a first deploy that another node is running.
+        // If the app does not exist yet but another node is running its first deploy, write a tombstone to cancel that
+        // deploy.
         if command == .delete(name), cache.apps[name] == nil,
             context.store.pendingCommands(on: peers, cache)[name] != nil,
             let tombstone = try await context.writer.writeRevision(of: name, nil, after: cache.versions[name])

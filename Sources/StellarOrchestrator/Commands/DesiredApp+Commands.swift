@@ -1,24 +1,21 @@
 import StellarCore
 import StellarState
 
-// The pure steps that commands are made of.
+// Pure functions that compute an app's new desired state. `AppCommand.apply` combines them to implement each command.
 extension DesiredApp {
-    /// Places a new spec. Replicas stay on their nodes if they can.
+    /// Builds the desired state for deploying `app`, and chooses a node for each replica. Replicas that exist in `previous`
+    /// stay on their nodes if possible.
     init(
         deploying app: App,
         images: [String: String],
         over previous: DesiredApp?,
         with inputs: AppCommand.Inputs
     ) throws {
-        self.init(
-            app: app,
-            assignment: try Placement.assign(app, to: inputs.placement, keeping: previous?.assignment ?? Assignment()),
-            createdAt: previous?.createdAt ?? inputs.now,
-            images: images
-        )
+        self.init(app: app, assignment: Assignment(), createdAt: previous?.createdAt ?? inputs.now, images: images)
         isRestricted = inputs.isRestricted
-        imagesWithVolumes = inputs.placement.imagesWithVolumes.union(previous?.imagesWithVolumes ?? [])
-            .intersection(pinned.services.map(\.image))
+        imageVolumes = previous?.imageVolumes ?? [:]
+        addImageVolumes(inputs.placement.imageVolumes, previous: previous?.app)
+        assignment = try Placement.assign(self.app, to: inputs.placement, keeping: previous?.assignment ?? Assignment())
         if let previous {
             moves = previous.moves.filter { id, _ in assignment[id] != nil && assignment[id] == previous.assignment[id]
             }
@@ -61,14 +58,15 @@ extension DesiredApp {
     mutating func scale(_ service: String, to replicas: Int, _ input: PlacementInput) throws {
         setReplicas(of: service, to: replicas)
         app = try app.validated()
-        // The remaining batches of a rollout reach the new count.
+        // If the service is being rolled out, do not place replicas here: the remaining batches will reach the new replica
+        // count.
         guard rollout?.isChanging(service) != true else { return }
         let placed = try Placement.assign(app, to: input, keeping: assignment)
         for (id, _) in assignment.entries where id.service == service { assignment[id] = nil }
         for (id, node) in placed.entries where id.service == service { assignment[id] = node }
     }
 
-    /// Adds a replica, and adds or replaces its service.
+    /// Adds replica `id` on `node`, and adds `service` to the app's spec or replaces the service of the same name.
     mutating func add(_ id: ContainerID, of service: Service, on node: String) {
         var service = service
         service.replicas = max(app.service(named: id.service)?.replicas ?? 0, id.replica + 1)
@@ -91,7 +89,8 @@ extension DesiredApp {
         for id in replicas { next.assignment[id] = nil }
         next.app.services.removeAll { idle.contains($0.name) }
         if selection.replica != nil, let service = selection.service {
-            // Deleting the last replica deletes the service (see `services`).
+            // Lower the service's replica count to the number of replicas left. If none is left, keep the count: a count of
+            // 0 would mean "stopped", while a service with a positive count and no replicas is treated as deleted.
             let count = next.assignment.entries.count { $0.slot.service == service }
             if count > 0 { next.setReplicas(of: service, to: count) }
         }

@@ -11,16 +11,17 @@ import StellarSystem
 package struct PendingCommand: Sendable, Hashable {
     struct Record: StoredValue {
         var command: AppCommand
-        /// See ``Requester/name``.
+        /// The name of the user who issued the command; see ``Requester/name``.
         var requester = ""
-        /// Whether the requester lacks the role admin.
+        /// Whether the user who issued the command lacks the admin role.
         var isRestricted = false
+        var allowsEmptyVolumes = false
     }
 
     var record: Record
     /// The node that runs the command.
     package var node: String
-    /// Orders the command against the app's revisions.
+    /// The store write that published this pending command. Comparing it with the app's revision shows which is newer.
     package var write: AppVersion.Write
 
     package var command: AppCommand { record.command }
@@ -33,7 +34,8 @@ package struct PendingCommand: Sendable, Hashable {
         write = AppVersion.Write(row.entry)
     }
 
-    /// Whether the app has a later revision, written by this command or by another.
+    /// Whether the app has a revision newer than this pending record, which means that the command finished or was
+    /// superseded.
     func isObsolete(in cache: AppCache) -> Bool { cache.versions[command.app].map { $0.command > write } ?? false }
 }
 
@@ -49,16 +51,17 @@ extension StorePort {
 
 /// Publishes this node's pending commands, and detects when a newer command supersedes one.
 struct PendingCommands: Sendable {
-    /// Commands that finish sooner than this are never published.
+    /// How long a command runs before it is written to the store as pending. Faster commands skip that write.
     private static let publishDelay = Duration.milliseconds(200)
 
     let context: OrchestratorContext
-    /// The image lookups and pulls of each app's command, which a later delete or deploy on this node cancels.
+    /// The running image lookups and pulls, by app, so that a later delete or deploy on this node can cancel them.
     let pulls = CancellableTasks<String>()
 
     private var store: any StorePort { context.store }
 
-    /// Runs `body`, and publishes the command if it takes a while to write its revision.
+    /// Runs `body`, which executes the command in `record`. If no revision is written within ``publishDelay``, the command
+    /// is stored as pending until `body` ends, so that other nodes can see it and a crash does not lose it.
     func publishing<Result: Sendable>(
         _ record: PendingCommand.Record,
         _ body: @escaping @Sendable () async throws -> Result
@@ -77,15 +80,17 @@ struct PendingCommands: Sendable {
                 defer { group.cancelAll() }
                 do { return Swift.Result<Result, any Error>.success(try await body()) } catch { return .failure(error) }
             }
-            // If the daemon is stopping, the record stays and the next start resumes the command.
+            // The command has finished, so delete its pending record. If the daemon is shutting down, keep the record so
+            // that the next start resumes the command.
             if !Task.isCancelled, store.contains(key, in: PendingCommand.table) { await delete([key]) }
             return try result.get()
         }
     }
 
-    /// This node's published commands that are not running, because the daemon crashed or lost its disk.
+    /// This node's pending commands that no task is running, because the daemon crashed or lost its disk. Keyed by app.
     ///
-    /// Also deletes the obsolete ones. They would look current again once the store purges a deleted app's tombstone.
+    /// Also deletes obsolete pending records, which would look current again once the store purges a deleted app's
+    /// tombstone.
     func interrupted() async -> [String: PendingCommand] {
         let cache = context.cache.current
         let obsolete = store.rows(in: PendingCommand.table, under: context.node.id).filter {
@@ -120,7 +125,10 @@ struct PendingCommands: Sendable {
         }
     }
 
-    /// Runs a slow step that changes nothing, and cancels it as soon as the command is superseded.
+    /// Runs `body`, a slow step without effect on the desired state, such as an image pull. Cancels `body` and throws as
+    /// soon as a newer command for app `name` supersedes the running command.
+    ///
+    /// - Parameter start: the app's latest command when the running command began.
     func unlessSuperseded<Result: Sendable>(
         _ name: String,
         since start: AppVersion.Write?,

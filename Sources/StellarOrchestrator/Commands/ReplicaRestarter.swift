@@ -50,7 +50,8 @@ package struct ReplicaRestarter: Sendable {
         }
     }
 
-    /// Each batch has at most half of a service's replicas, so a restart takes at most three batches.
+    /// Splits replicas into batches for a rolling restart. A batch has at most half of each service's replicas (but at least
+    /// one), so there are at most three batches.
     static func batches(of ids: [ContainerID]) -> [Set<ContainerID>] {
         var batches: [Set<ContainerID>] = []
         for replicas in Dictionary(grouping: ids, by: \.service).values {
@@ -63,7 +64,10 @@ package struct ReplicaRestarter: Sendable {
         return batches
     }
 
-    /// - Returns: the replicas that did not become healthy in time.
+    /// Waits for the health checks of the replicas `ids`, and returns a failure for each one that did not become healthy in
+    /// time.
+    ///
+    /// - Parameter alarm: wakes the wait whenever a replica's status changes.
     private func waitUntilHealthy(
         _ ids: [ContainerID],
         of desired: DesiredApp,
@@ -71,7 +75,8 @@ package struct ReplicaRestarter: Sendable {
     ) async -> [SlotFailure] {
         let clock = context.clock
         let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
-        // Only the replica's node knows the timings of an image's own health check, so assume the defaults.
+        // Compute how long to wait from each service's health check. If the spec has none, the image may define one whose
+        // timings only the replica's node knows, so assume the default timings.
         let checks = ids.map { desired.app.service(named: $0.service)?.healthCheck ?? HealthCheck(probe: .none) }
         let limit = checks.map { $0.startPeriod + $0.interval * $0.retries + $0.timeout }.max() ?? .zero
         let end = clock.now + limit + Self.reportTimeout

@@ -6,7 +6,7 @@ import StellarSystem
 struct NodeAbsences: Sendable {
     typealias Instant = ContinuousClock.Instant
 
-    /// A node that this daemon has never seen counts as down only this long after the start. After a power failure, some
+    /// How long after daemon startup a node that has not been seen yet starts to count as down. After a power failure, some
     /// machines take minutes longer to boot than others.
     static let startGrace = Duration.seconds(300)
 
@@ -22,6 +22,8 @@ struct NodeAbsences: Sendable {
         start = now
     }
 
+    /// Records which of `nodes` have gone down or come back up since the last call.
+    ///
     /// - Parameter troubled: nodes that are up but cannot run containers.
     mutating func update(_ nodes: [NodeView], troubled: Set<String>, now: Instant) {
         for node in nodes {

@@ -8,12 +8,13 @@ package struct NodeMaintenance: Sendable {
     /// A replica on a node that is being drained or inspected.
     package struct Replica: Sendable, Hashable {
         package var id: ContainerID
-        /// The node that it is moving to.
+        /// The node that the replica is moving to; nil if the replica is not moving.
         package var target: String?
-        /// Why it cannot be moved automatically.
+        /// Why the replica cannot be moved automatically; nil if it can be moved.
         package var reasonToStay: String?
-        /// What the move is waiting for.
+        /// Tells the user what the replica's move is waiting for, such as free capacity on another node.
         package var status = ""
+        package var isGlobal = false
     }
 
     /// A move that ``rebalance(_:isDryRun:)`` started or would start.
@@ -25,6 +26,8 @@ package struct NodeMaintenance: Sendable {
 
     let context: OrchestratorContext
 
+    /// Cordons, drains or uncordons a node.
+    ///
     /// - Parameter schedule: nil uncordons the node.
     package func setSchedule(of node: String, _ schedule: NodeSchedule?) async throws {
         try await checkExists(node)
@@ -39,14 +42,15 @@ package struct NodeMaintenance: Sendable {
         let (nodes, apps) = (await context.nodes(), context.cache.current.apps)
         var found: [Replica] = []
         for (app, desired) in apps.sorted(by: { $0.key < $1.key }) {
-            // A replica that stops first has not moved until it is ready on its new node.
+            // Include replicas that are being drained from `node`, even if their container there has already stopped. A move
+            // is complete only when the replica is ready on its new node.
             let leaving = desired.moves.filter { $0.value.from == node && $0.value.reason == .drained }.keys
             let ids = Set(desired.ids(on: node) + desired.assignment.slots(on: node)).union(leaving).sorted()
             guard !ids.isEmpty else { continue }
             let (placed, input) = (desired.placed, context.scheduler.input(for: app, nodes: nodes))
             for id in ids {
                 guard let service = placed.service(of: id) else { continue }
-                var replica = Replica(id: id, reasonToStay: service.reasonToStay)
+                var replica = Replica(id: id, reasonToStay: service.reasonToStay, isGlobal: service.isGlobal)
                 if let target = desired.assignment[id], target != node {
                     replica.target = target
                     replica.status = context.store.status(of: id, on: target)?.summary ?? "waiting"
@@ -101,7 +105,8 @@ extension DesiredApp {
     func rebalanced(_ input: PlacementInput, now: Int64) -> DesiredApp {
         var next = self
         for service in app.services where service.reasonToStay == nil {
-            // If replicas stop first, move only a few, so that the others keep serving.
+            // If the service must stop a replica before starting its replacement, move at most `max_parallel` replicas, so
+            // that the other replicas keep serving.
             var budget = service.startsFirst ? Int.max : service.update.maxParallel
             while budget > 0, let (id, node) = next.bestMove(of: service, input) {
                 next.startMove(of: id, to: node, .rebalanced, now: now, stopsFirst: !service.startsFirst)
@@ -111,7 +116,8 @@ extension DesiredApp {
         return next
     }
 
-    /// A replica on the busiest node for which a less loaded node has room, and that node.
+    /// Picks a replica of `service` to move from a busy node, and a less loaded node with room for it. Returns nil if no
+    /// move would improve the balance.
     private func bestMove(of service: Service, _ input: PlacementInput) -> (ContainerID, String)? {
         let settled = assignment.entries.filter { $0.slot.service == service.name && moves[$0.slot]?.isOver ?? true }
         let sources = Dictionary(settled.map { ($0.node, $0.slot) }) { _, last in last }.map { node, id in
@@ -126,7 +132,7 @@ extension DesiredApp {
         return nil
     }
 
-    /// A node's number of replicas of the service, and of all apps.
+    /// The load of `node` as (replicas of `service`, replicas of all apps), with `extra` added to both counts.
     private func load(of node: String, _ service: Service, _ input: PlacementInput, adding extra: Int) -> (Int, Int) {
         let own = assignment.slots(on: node)
         return (own.count { $0.service == service.name } + extra, own.count + (input.load?[node]?.slots ?? 0) + extra)

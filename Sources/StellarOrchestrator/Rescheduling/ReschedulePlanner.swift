@@ -9,11 +9,11 @@ package struct ReschedulePlanner {
     struct NodeCondition: Sendable, Hashable {
         /// How long the node has been unable to run replicas; nil if it can run them.
         var absence: Duration?
-        /// How long it has been up without interruption.
+        /// How long the node has been up without interruption.
         var presence = Duration.zero
-        /// Its daemon shut down cleanly, perhaps for an upgrade.
+        /// Whether the node's daemon shut down cleanly, for example for an upgrade.
         var hasLeft = false
-        /// An operator ran `sctl cluster forget` for it.
+        /// Whether an operator removed the node with `sctl cluster forget`.
         var isForgotten = false
         var schedule: NodeSchedule?
 
@@ -24,16 +24,16 @@ package struct ReschedulePlanner {
         }
     }
 
-    /// The state of a moving replica on one of its two nodes. It is empty while the replica is starting or stopping.
+    /// The state of a moving replica on its old or its new node. No flag is set while the replica is starting or stopping.
     struct ReplicaCondition: OptionSet, Sendable {
         var rawValue: Int
 
         static let ready = Self(rawValue: 1)
-        /// The node has failed to start it for ``startFailureTimeout``.
+        /// The node has been failing to start the replica for at least ``startFailureTimeout``.
         static let cannotStart = Self(rawValue: 2)
-        /// It did not become ready within its `progress_deadline`.
+        /// The replica did not become ready within its service's `progress_deadline`.
         static let overdue = Self(rawValue: 4)
-        /// The node has no container for it.
+        /// The node has no container for the replica.
         static let gone = Self(rawValue: 8)
     }
 
@@ -46,25 +46,25 @@ package struct ReschedulePlanner {
 
     /// How long to distrust the replica statuses of a node that has just returned, because they may predate its failure.
     static let returnDelay = Duration.seconds(5)
-    /// A node that has returned does not get a replica back if that is still not ready there after this time.
+    /// How long a recovered node has to get its former replica ready. After this time, the replica stays on the replacement
+    /// node.
     static let returnLimit = Duration.seconds(600)
-    /// A replica that a node cannot start for this long is sent to another node.
+    /// If the target node of a move cannot start the replica for this long, the planner tries another node.
     static let startFailureTimeout = Duration.seconds(20)
 
     var nodes: [String: NodeCondition]
     var input: PlacementInput
-    /// Looks up a moving replica on a node.
+    /// Returns the state of a moving replica, given the replica's id and a node's name.
     var replica: (ContainerID, String) -> ReplicaCondition
-    /// The nodes that may still be copying volumes for a move that they started.
-    var copyingNodes: Set<String>
-    /// Seconds since 1970.
+    /// The current time, in seconds since 1970.
     var now: Int64
-    /// How many more moves may start.
+    /// How many more replica moves the planner may start. The limit avoids overloading the remaining nodes.
     var budget: Int
-    /// The node that makes the decision, for `sctl why`.
+    /// The name of the node that runs this planner. It is recorded in moves, for `sctl why`.
     var leader: String
 
-    /// The app after the next step. It is unchanged if there is nothing to do.
+    /// Returns the app's state after advancing the replica moves in progress and starting new ones. The result equals
+    /// `desired` if there is nothing to do.
     mutating func plan(_ desired: DesiredApp) -> DesiredApp {
         var next = desired
         for (id, move) in desired.moves.sorted(by: { $0.key < $1.key }) { advance(move, of: id, in: &next) }
@@ -95,7 +95,8 @@ package struct ReschedulePlanner {
 
     // MARK: Moves in progress
 
-    /// Takes a move to its next step, and ends it once one of its two containers is enough.
+    /// Advances the move of replica `id` by one step, and ends the move once the replica is needed on only one of the two
+    /// nodes.
     private func advance(_ move: Move, of id: ContainerID, in app: inout DesiredApp) {
         let source = condition(move.from)
         guard let target = app.assignment[id], target != move.from, !source.isForgotten else {
@@ -103,16 +104,20 @@ package struct ReschedulePlanner {
             return
         }
         if move.runsOn == .both, app.placed.service(of: id)?.runsOnce == true {
-            // A later command made the service `once`, so the two nodes would wait for each other's lease.
+            // The service was changed to `"availability": "once"` during the move. Stop running the replica on both nodes,
+            // because each node would wait for the other node's lease.
             app.moves[id]?.runsOn = move.reason == .lost ? .target : .neither
             return
         }
         switch move.reason {
         case .lost where move.isOver:
-            // Kept until the node returns, so that `sctl why` can explain the placement.
+            // Keep the finished move's record until the failed node returns, so that `sctl why` can explain why the replica
+            // moved.
             if source.absence == nil { app.moves[id] = nil }
         case .lost:
-            // After a network partition, the node that was missing from this side may be the target.
+            // Give up on moving the replica back if the old node is cordoned or draining, or both nodes have been up for
+            // `returnLimit`. The new node's uptime counts too, because after a network partition that may be the node
+            // that just reappeared.
             if source.schedule != nil || min(source.presence, condition(target).presence) >= Self.returnLimit {
                 app.moves[id] = nil
             } else if app.app.service(named: id.service)?.onReturn == .keepReplacement,
@@ -124,8 +129,6 @@ package struct ReschedulePlanner {
             {
                 app.endMove(of: id, on: move.from)
             }
-        case .requested:
-            if !copyingNodes.contains(move.driver) { app.endMove(of: id, on: move.from) }
         case .drained, .rebalanced:
             if source.absence != nil || move.runsOn != .neither && replica(id, target).contains(.ready) {
                 app.moves[id] = nil
@@ -135,8 +138,8 @@ package struct ReschedulePlanner {
         }
     }
 
-    /// Tries another node for a replica that does not start, each node once. The image may lack a platform, or the registry may be
-    /// down while only some nodes have a copy.
+    /// Picks another target for a moving replica that does not start on its new node. Each node is tried once. Another node
+    /// may succeed if it has a different platform, or has the image cached while the registry is down.
     private mutating func retarget(_ id: ContainerID, of service: Service, in app: inout DesiredApp) {
         guard var move = app.moves[id], let target = app.assignment[id], replica(id, target).contains(.cannotStart),
             budget > 0,
@@ -155,15 +158,18 @@ package struct ReschedulePlanner {
         budget -= 1
     }
 
-    /// Whether the old node's lease explains why a replica does not start. Another target would have to wait just as long.
+    /// Whether a replica with `"availability": "once"` may still be waiting for the lease held by its old node, `source`.
+    /// Trying another target node would not help then.
     private func waitsForLease(_ id: ContainerID, from source: String, in app: DesiredApp) -> Bool {
-        // During a rollout the lease is that of the replica's own revision, and can outlast the newest revision's `lost_after`.
+        // Use the spec that this replica runs, not the app's newest spec: during a rollout, the old spec may have a longer
+        // lease.
         guard let service = app.placed.service(of: id), service.runsOnce else { return false }
         if input.responding.contains(source), !replica(id, source).contains(.gone) { return true }
         return condition(source).absence.map { $0 < service.leaseTerm + Self.startFailureTimeout } ?? false
     }
 
-    /// Sends a replica back if it starts on its new node but never becomes ready, unless its old node is being drained.
+    /// Moves a replica back to its old node if it does not become ready on the new node in time, unless the old node is
+    /// draining.
     private func revertIfOverdue(_ id: ContainerID, in app: inout DesiredApp) {
         guard let move = app.moves[id], move.reason == .drained || move.reason == .rebalanced,
             condition(move.from).schedule != .draining, let target = app.assignment[id],
@@ -172,7 +178,8 @@ package struct ReschedulePlanner {
         if move.runsOn == .both {
             app.endMove(of: id, on: move.from)
         } else if move.tried.contains(move.from) {
-            // It was already sent back once, so it is ready on neither node.
+            // The replica was already sent back once and became ready on neither node. End the move, so that it does not
+            // bounce between them.
             app.moves[id] = nil
         } else {
             app.startMove(of: id, to: move.from, .rebalanced, now: now, stopsFirst: true)
@@ -188,7 +195,9 @@ package struct ReschedulePlanner {
         guard !service.runsOnce || hasMajority else { return }
         var lost: [ContainerID] = []
         for (id, node) in replicas where condition(node).isLost(after: service.lostAfter) {
-            // A replica with data moves only once an operator has given up on its node.
+            // Never reschedule a replica with volumes, because it must run where its data is. A replica with writable bind
+            // mounts is rescheduled only after an operator has run `sctl cluster forget` for its node.
+            guard service.volumes.isEmpty, app.placed.service(of: id)?.volumes.isEmpty ?? true else { continue }
             guard service.reasonToStay == nil || condition(node).isForgotten && !service.isGlobal && service.node == nil
             else { continue }
             if let move = app.moves[id], condition(move.from).absence == nil {
@@ -199,7 +208,8 @@ package struct ReschedulePlanner {
         }
         for (id, node) in app.nodes(for: lost.prefix(max(budget, 0)), of: service, input).sorted(by: { $0.key < $1.key }
         ) {
-            // A `once` replica does not return, because that needs a moment in which both nodes run it.
+            // Record the move away from the failed node. A replica with `"availability": "once"` stays on the new node for
+            // good, because moving back would require both nodes to run it briefly.
             var move = Move(
                 from: app.assignment[id] ?? "",
                 reason: .lost,
@@ -270,7 +280,7 @@ extension DesiredApp {
         }
         input.before = nil
         let single = App(name: app.name, services: [service])
-        // One at a time, because there may be room for only some of them.
+        // Place the replicas one at a time, so that some still get a node if the cluster has no room for all of them.
         for id in ids.sorted() {
             let numbers = (kept.entries.map(\.slot.replica) + [id.replica]).sorted()
             guard
@@ -283,14 +293,17 @@ extension DesiredApp {
         return chosen
     }
 
-    /// Assigns a replica to another node. Unless it stops first, the old node runs it until the move ends.
+    /// Starts moving replica `id` to `node`.
+    ///
+    /// - Parameter stopsFirst: if true, the old container stops before the new one starts. Otherwise both run until the move
+    ///   ends.
     mutating func startMove(of id: ContainerID, to node: String, _ reason: Move.Reason, now: Int64, stopsFirst: Bool) {
         guard let source = assignment[id], source != node else { return }
         moves[id] = Move(from: source, reason: reason, since: now, runsOn: stopsFirst ? .neither : .both)
         assignment[id] = node
     }
 
-    /// Ends a move, and leaves the replica on `node` alone.
+    /// Ends the move of replica `id`, so that the replica runs only on `node`.
     mutating func endMove(of id: ContainerID, on node: String) {
         assignment[id] = node
         moves[id] = nil

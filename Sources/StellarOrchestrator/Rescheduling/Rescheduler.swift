@@ -23,28 +23,27 @@ actor Rescheduler {
     private static let maximumMoves = 8
     /// After this many seconds, a replica that has not started no longer counts towards ``maximumMoves``.
     private static let startTimeout: Int64 = 30
-    /// The extra delay for each step down the ranking. The leader may be slow because its daemon has just started.
+    /// How long each node waits per position in an app's leader ranking before it moves replicas itself. The delay gives a
+    /// slow leader, such as one whose daemon has just started, time to act first.
     private static let takeoverDelay = Duration.seconds(10)
-    /// How long to wait before planning again for an app that had nothing to do.
+    /// How long to wait before planning an app again after the planner found no replica to move.
     private static let idleDelay = Duration.seconds(5)
 
     private let context: OrchestratorContext
-    private let volumeMoves: ActiveApps
     nonisolated let controller: Controller
     private var absences: NodeAbsences
-    /// The process of each moving replica, and when it was first seen.
+    /// The process id of each moving replica and when it was first seen, to measure how long the process has been running.
     private var processes: [Replica: (pid: UInt32, since: Instant)] = [:]
     /// When each replica that is not ready yet reaches its `progress_deadline`.
     private var deadlines: [Replica: Instant] = [:]
-    /// Since when each app has needed a change.
+    /// When the planner first proposed a still unwritten change, by app. ``takeoverDelay`` counts from this time.
     private var due: [String: Instant] = [:]
-    /// The apps that had nothing to do. They are not planned again before ``idleUntil``.
+    /// The apps for which the planner found no replica to move. They are skipped until ``idleUntil``.
     private var idleApps: Set<String> = []
     private var idleUntil: Instant
 
-    init(context: OrchestratorContext, volumeMoves: ActiveApps) {
+    init(context: OrchestratorContext) {
         self.context = context
-        self.volumeMoves = volumeMoves
         controller = Controller(failure: "cannot move replicas", clock: context.clock, logger: context.logger)
         absences = NodeAbsences(now: context.clock.now)
         idleUntil = context.clock.now
@@ -79,7 +78,8 @@ actor Rescheduler {
             await reconcile(name, nodes, conditions, budget: &budget)
         }
         if !due.isEmpty || apps.values.contains(where: { !$0.moves.isEmpty }) { controller.wake(after: Self.period) }
-        // A suspect node gets no replicas, and gossip has no event for its recovery.
+        // Keep polling while an app is disrupted or a node is suspect. A suspect node cannot receive replicas, and gossip
+        // sends no event when the node recovers.
         let isWaiting =
             apps.values.contains { isDisrupted($0, conditions) } || nodes.contains { $0.status == .suspect }
         if isWaiting || !skipped.isEmpty {
@@ -87,7 +87,7 @@ actor Rescheduler {
         }
     }
 
-    /// The nodes that gossip, the store or a placement mentions.
+    /// All gossip members, plus the nodes that appear only in the store or in a replica's placement.
     private func allNodes() async -> [NodeView] {
         let members = await context.nodes()
         let assigned = context.cache.current.apps.values.flatMap {
@@ -122,7 +122,8 @@ actor Rescheduler {
             }
     }
 
-    /// This node's position in the app's ranking; 0 is the leader. During a rollout, its driver leads.
+    /// This node's position in the app's leader ranking; 0 means leader. During a rollout, the node that drives the rollout
+    /// is first.
     private func rank(for desired: DesiredApp, among nodes: [NodeView]) -> Int {
         let name = desired.app.name
         let driver = desired.rollout?.state == .running ? context.cache.current.versions[name]?.driver : nil
@@ -152,13 +153,10 @@ actor Rescheduler {
         guard case (let desired?, let version?)? = try? context.cache.current.basis(name) else { return }
         let now = context.clock.now
         let replicas = observeMovingReplicas(of: desired, now: now)
-        let healthy = Set(AppLeaders.ranking(for: name, among: nodes, preferring: nil))
         var planner = ReschedulePlanner(
             nodes: conditions,
             input: input,
             replica: { replicas[Replica(id: $0, node: $1)] ?? [] },
-            copyingNodes: volumeMoves.contains(name)
-                ? healthy.union([context.node.id]) : healthy.subtracting([context.node.id]),
             now: context.clock.unixSeconds,
             budget: budget,
             leader: context.node.id
@@ -237,7 +235,9 @@ actor Rescheduler {
 }
 
 extension ReplicaStatus {
-    /// Whether the replica is healthy, has run long enough without a health check, or has finished its job.
+    /// Whether the replica is healthy or has finished its job. If it has no health check, it must run for `min_healthy_time`.
+    ///
+    /// - Parameter age: how long the replica's current process has been running.
     fileprivate func isReady(after age: Duration, _ service: Service) -> Bool {
         guard state == .known(.running) else { return state == .known(.stopped) && isOver == true }
         return health.map { $0 == .known(.healthy) } ?? (age >= service.update.minHealthyTime)

@@ -2,15 +2,14 @@ import StellarCore
 import StellarState
 import StellarStore
 
-// The pure steps of a rolling update.
+// Pure functions that compute the batches of a rolling update or rollback.
 extension DesiredApp {
     /// The first batch of the rolling update from `previous` to this state.
     func firstBatch(from previous: DesiredApp, _ input: PlacementInput) throws -> DesiredApp {
-        var first = try rollout(from: previous).nextBatch(input)
+        let first = try rollout(from: previous).nextBatch(input)
         guard first.rollout != nil else { return first }
-        // A rollback must keep the data of the old images, too.
-        first.imagesWithVolumes.formUnion(previous.imagesWithVolumes)
-        // If both revisions do not fit into one store value, all replicas are replaced at once.
+        // A rollout stores the old and new revisions in one record. If that record exceeds the store's size limit, skip the
+        // rolling update and replace all replicas at once.
         return first.encoded.count <= StoreLimits.value ? first : self
     }
 
@@ -27,6 +26,9 @@ extension DesiredApp {
         let (before, after) = (previous.placed, placed)
         var hashes: [String: SpecificationHash] = [:]
         for (slot, node) in previous.assignment.entries where services.contains(slot.service) {
+            // If the new spec drops a replica that has volumes, remove that replica right away. Left in the rollout, a batch
+            // might remove a different replica instead, and each replica has its own data.
+            if assignment[slot] == nil, app.service(named: slot.service)?.volumes.isEmpty == false { continue }
             started.assignment[slot] = node
             guard let former = before.service(of: slot), let service = after.app.service(named: slot.service) else {
                 continue
@@ -39,7 +41,7 @@ extension DesiredApp {
         return started
     }
 
-    /// The revisions that these replicas run, with the target of a rollback first.
+    /// Groups the replicas in `slots` by the revision that they run. The revision that a rollback returns to comes first.
     private func oldRevisions(of slots: Set<ContainerID>) -> [Rollout.OldRevision] {
         let earlier = (rollout?.former ?? []).map { revision in
             var revision = revision
@@ -52,14 +54,16 @@ extension DesiredApp {
             slots: earlier.reduce(into: slots) { $0.subtract($1.slots) }
         )
         var revisions = [own] + earlier
-        // Never roll back to a revision that was only partly deployed.
+        // The first revision is the rollback target. If the current revision is only partly deployed, keep the target of its
+        // unfinished rollout instead.
         if rollout != nil, rollbackReason.isEmpty { revisions.swapAt(0, 1) }
         return [revisions[0]] + revisions.dropFirst().filter { !$0.slots.isEmpty }
     }
 
-    /// An estimate of the state after the rollout, to find the nodes that need the new images.
+    /// An estimate of the app's state after the rollout, used to find the nodes that must pull the new images.
     ///
-    /// If any old replica of a service may be replaced in place, all of their nodes are included.
+    /// If any old replica of a service may be replaced in place, the estimate keeps every node that runs an old replica of
+    /// that service.
     var rolledOut: DesiredApp {
         guard let rollout else { return self }
         var last = self
@@ -80,7 +84,8 @@ extension DesiredApp {
         do {
             return try nextBatch(input, broken, addsReplicas: true)
         } catch is PlacementErrors {
-            // No node has room for an extra replica, so replace them in place.
+            // No node has room to start an extra replica first, so retry with a batch that replaces the old replicas in
+            // place.
             return try nextBatch(input, broken, addsReplicas: false)
         }
     }
@@ -110,7 +115,8 @@ extension DesiredApp {
                 rollout.release(batch.replaced + batch.removed)
                 startsNothing = startsNothing && batch.startsNothing
             }
-            // A malformed record may list old replicas that are not placed anywhere. Do not loop on them.
+            // End the rollout if this batch made no progress. Otherwise a malformed record that lists old replicas without a
+            // node would cause an infinite loop.
             guard rollout != next.rollout || !startsNothing else {
                 next.rollout = nil
                 break
@@ -122,18 +128,20 @@ extension DesiredApp {
         return next
     }
 
-    /// Whether an extra replica can start before an old one stops. It must not need the old one's data, and its id must fit.
+    /// Whether a rollout can start an extra replica of `service` before stopping an old one. The service must allow it, and
+    /// the extra replica's higher number must not make the container id too long.
     private func startsFirst(_ service: Service) -> Bool {
         let last = ContainerID(
             app: app.name,
             service: service.name,
             replica: service.replicas + service.update.maxParallel
         )
-        guard !imagesWithVolumes.contains(pinned.service(named: service.name)?.image ?? "") else { return false }
         return service.startsFirst && last.description.utf8.count <= ContainerID.maximumLength
     }
 
-    /// Places the replicas of the services being updated. Replicas that are not updated yet stay on their nodes.
+    /// Chooses nodes for the replicas of the services being updated. Replicas that are not updated yet stay on their nodes.
+    ///
+    /// - Parameter numbers: the replica numbers that exist after the batch, by service.
     private func placement(of numbers: [String: [Int]], _ input: PlacementInput) throws -> Assignment {
         var changing = app
         changing.services = app.services.filter { numbers[$0.name] != nil }
@@ -180,7 +188,8 @@ extension RolloutBatch.Replicas {
         available: Set<String>
     ) {
         self.init()
-        // The last old replicas are removed instead of replaced, so put those of the busiest nodes last.
+        // Sort the replicas into replacement order: broken ones first, and those on the busiest nodes last. A rollout
+        // removes the last old replicas instead of replacing them, which evens out the load.
         let counts = Dictionary(slots.map { ($0.node, 1) }, uniquingKeysWith: +)
         let order = slots.sorted { left, right in
             let ranks = [left, right].map { slot in

@@ -12,13 +12,14 @@ import StellarCore
 struct RolloutBatch: Sendable, Hashable {
     /// All replicas of a service, by state.
     struct Replicas: Sendable, Hashable {
-        /// Already updated.
+        /// Replicas that already have the new revision.
         var new: [ContainerID] = []
-        /// Not updated yet, in the order of replacement.
+        /// Replicas that still have an old revision, in the order in which to replace them.
         var old: [ContainerID] = []
-        /// Not updated yet, on nodes that cannot take containers.
+        /// Replicas that still have an old revision and are on nodes that cannot take containers.
         var unavailable: [ContainerID] = []
-        /// Whether one of those nodes still responds, and would therefore restart its replicas right away.
+        /// Whether a node that cannot take containers still responds. Such a node applies updates at once, so the replicas
+        /// in ``unavailable`` must be updated in batches too.
         var hasNodeInTrouble = false
         /// Updated replicas whose nodes have become unreachable, and that other nodes could run.
         var lost: [ContainerID] = []
@@ -27,31 +28,35 @@ struct RolloutBatch: Sendable, Hashable {
     /// Old replicas that are replaced in place, keeping their numbers.
     private(set) var replaced: [ContainerID] = []
     private(set) var removed: [ContainerID] = []
-    /// The number of extra replicas to start.
+    /// The number of replicas with the new revision to start in addition to the existing ones.
     private(set) var added = 0
 
     var startsNothing: Bool { replaced.isEmpty && added == 0 }
 
     init(_ service: Service, _ replicas: Replicas, startsFirst: Bool) {
         let (old, unavailable) = (replicas.old, replicas.unavailable)
-        // Never stop a serving replica in favor of an unreachable one. Start another new replica instead.
+        // An updated replica on an unreachable node serves nothing. While old replicas are still serving, replace that updated
+        // replica instead of stopping one of the old ones.
         let givenUp = old.isEmpty ? [] : replicas.lost
         var replicas = replicas
         replicas.new.removeAll(where: givenUp.contains)
         let most = service.update.maxParallel
         let surplus = replicas.new.count + old.count + unavailable.count - service.replicas
         if old.isEmpty, replicas.new.isEmpty, startsFirst, service.replicas > 0 {
-            // Start at least one reachable replica. Otherwise the revision would pass untested.
+            // All old replicas are on unavailable nodes. Start new replicas elsewhere, so that the rollout cannot succeed
+            // without running the new revision.
             added = min(most, service.replicas)
         } else if old.isEmpty {
-            // These are updated when their nodes return.
+            // The only old replicas left are on unavailable nodes. Update their desired state now; each node applies it on
+            // recovery.
             let changing = replicas.hasNodeInTrouble ? unavailable.prefix(most) : unavailable[...]
             replaced = Array(changing.prefix(max(0, service.replicas - replicas.new.count)))
             removed = Array(changing.dropFirst(replaced.count))
         } else if startsFirst {
             let room = min(most, old.count)
             if surplus < room {
-                // Start with a small batch even if the service is also being scaled up, because the revision is untested.
+                // Start extra replicas before stopping old ones. Limit the first batch to `max_parallel` even when scaling
+                // up, because the new revision is untested.
                 added = replicas.new.isEmpty ? min(most, room - surplus) : room - surplus
             } else if old.count <= surplus {
                 removed = old
@@ -67,7 +72,7 @@ struct RolloutBatch: Sendable, Hashable {
         removed += givenUp
     }
 
-    /// Makes the last batch end with the wanted number of replicas.
+    /// Adds or removes replicas in the last batch, so that the rollout ends with the service's configured replica count.
     private mutating func complete(_ service: Service, _ replicas: Replicas) {
         let count = replicas.new.count + replaced.count + added
         added += max(0, service.replicas - count)

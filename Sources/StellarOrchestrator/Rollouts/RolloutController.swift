@@ -10,18 +10,19 @@ import StellarSystem
 struct RolloutController: Sendable {
     /// How often to check, during a rollout, whether its driver's node is still alive.
     private static let period = Duration.seconds(1)
-    /// How long to wait after an unexpected error, such as a full disk.
+    /// How long to wait before driving a rollout again after an unexpected error, such as a full disk.
     private static let retryDelay = Duration.seconds(15)
 
     let context: OrchestratorContext
-    /// Per-app lock, held by the driver.
+    /// Per-app lock, held while a ``RolloutDriver`` runs, so that this node has at most one driver for each app.
     private let locks = KeyedLock<String>()
     /// The apps whose rollout a user on this node is waiting for.
     private let watched = ActiveApps()
 
     init(context: OrchestratorContext) { self.context = context }
 
-    /// Runs `commit`, and drives the rollout that it starts or resumes to the end.
+    /// Calls `commit` to write the revision of `command`. If that starts or resumes a rollout, drives the rollout to its end
+    /// and reports to `progress`.
     ///
     /// - Throws: ``AppError``, also if the rollout is rolled back, paused or superseded.
     func watching(
@@ -33,7 +34,8 @@ struct RolloutController: Sendable {
         return try await watched.during(name) {
             guard let write = try await commit() else { return nil }
             let cache = context.cache.current
-            // Scaling one service does not wait for the rollout of another.
+            // Wait for the rollout only if this command is still the latest, the rollout is running, and the command
+            // concerns it. For example, scaling one service does not wait for the rollout of another service.
             guard cache.versions[name]?.command == write, let rollout = cache.apps[name]?.rollout,
                 rollout.state == .running,
                 command.service.map(rollout.isChanging) ?? true

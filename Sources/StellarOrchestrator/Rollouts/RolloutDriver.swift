@@ -11,7 +11,7 @@ struct RolloutDriver {
         var progress: ProgressHandler
     }
 
-    /// How often to check the nodes' liveness and the progress deadline while no status changes.
+    /// How often the driver checks for failed nodes and an expired `progress_deadline` while no replica status changes.
     private static let period = Duration.seconds(1)
 
     private let name: String
@@ -19,15 +19,16 @@ struct RolloutDriver {
     private let context: OrchestratorContext
     private let watcher: Watcher?
     private var gate: RolloutGate
-    /// The last state that was sent to the nodes.
+    /// The desired state that this driver last sent to the nodes.
     private var dispatched: (desired: DesiredApp, version: AppVersion)?
-    /// The replicas that have the new revision in that state.
+    /// The replicas that have the new revision in the state last sent to the nodes (``dispatched``).
     private var updated: [RolloutGate.Replica] = []
     /// The replicas that the last dispatch could not start.
     private var failures: [SlotFailure] = []
-    /// The last progress message of each replica that is not ready.
+    /// The last progress message sent for each replica that is not ready, to avoid sending the same message again.
     private var waiting: [ContainerID: String] = [:]
-    /// Replicas that failed because their node is broken, with that node. They are updated when it recovers.
+    /// The node of each replica that failed because the node is broken. The rollout continues without these replicas, which
+    /// are updated when their node recovers.
     private var deferred: [ContainerID: String] = [:]
 
     init(app: String, command: AppVersion.Write, context: OrchestratorContext, watcher: Watcher?) {
@@ -38,6 +39,8 @@ struct RolloutDriver {
         gate = RolloutGate(now: context.clock.now)
     }
 
+    /// Drives the rollout until it has succeeded.
+    ///
     /// - Throws: ``AppError`` if the rollout is rolled back, paused or superseded.
     mutating func run() async throws {
         let context = context
@@ -45,7 +48,7 @@ struct RolloutDriver {
     }
 
     private mutating func run(wokenBy alarm: Alarm) async throws {
-        // After `rollout resume`, failed replicas get another try: the user may have fixed the cause.
+        // After `sctl apps rollout resume`, restart the failed replicas once, because the user may have fixed the cause.
         var retriesFailed = watcher?.command == .rollout(name, .resume)
         while let (desired, version) = try await dispatchLatest() {
             let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
@@ -71,12 +74,13 @@ struct RolloutDriver {
         { [watcher] event in watcher?.progress(event) }
     }
 
-    /// Sends the app's latest state to the nodes that it affects.
+    /// Sends the app's latest desired state to the nodes whose replicas it changes.
     ///
-    /// - Returns: that state; nil if the rollout has succeeded.
+    /// - Returns: the state that was sent and its version; nil if the rollout has succeeded.
     private mutating func dispatchLatest() async throws -> (DesiredApp, AppVersion)? {
         while true {
-            // Replicas fail while the daemon is stopping, and that must not cause a rollback.
+            // Exit if the daemon is shutting down. Replicas fail during shutdown, and those failures must not trigger a
+            // rollback.
             try Task.checkCancellation()
             let cache = context.cache.current
             guard let version = cache.versions[name] else { throw AppError.notFound(name) }
@@ -85,7 +89,7 @@ struct RolloutDriver {
             }
             if dispatched?.version != version {
                 failures = await dispatch(desired, version)
-                // A rollback gets its own deadline.
+                // When a rollback starts, reset the readiness gate, so that the rollback gets a full `progress_deadline`.
                 if dispatched?.desired.rollbackReason != desired.rollbackReason {
                     gate = RolloutGate(now: context.clock.now)
                 }
@@ -94,7 +98,8 @@ struct RolloutDriver {
                 continue
             }
             if desired.rollout?.state == .running { return (desired, version) }
-            // If another node ended the rollout, make its outcome final before the user sees it.
+            // If a user is waiting and another node ended the rollout, record the outcome as reported before returning it.
+            // No other rollout status can then override what the user was told.
             if watcher != nil, context.store.records(of: name)?.isReported == false {
                 try await context.writer.writeStatus(desired, after: version, isWatched: true)
                 continue
@@ -121,7 +126,8 @@ struct RolloutDriver {
             if event.state == .deleting, event.message.isEmpty, !new.contains(event.id) { event.message = "old" }
             progress(event)
         }
-        // Fetching the later command ends this rollout.
+        // A node has a newer command for the app. Fetch that command, so that `dispatchLatest` sees it and ends this
+        // rollout.
         if outcome.superseded != nil { await context.dispatcher.catchUp(name) }
         return outcome.failures
     }
@@ -171,7 +177,10 @@ struct RolloutDriver {
         }
     }
 
-    /// Ignores a replica that failed on a node without containerd or disk space, provided that a healthy node tests the revision.
+    /// Lets the rollout continue without the failed replica `id` if its node is at fault (containerd is down or the disk is
+    /// full) and another updated replica of the service is on a healthy node.
+    ///
+    /// - Returns: whether the replica was postponed. If not, the failure counts against the new revision.
     private mutating func postpone(_ id: ContainerID, among replicas: [RolloutGate.Replica]) async -> Bool {
         var problems: [String: String] = [:]
         for node in await context.nodes() {
@@ -186,7 +195,8 @@ struct RolloutDriver {
         return true
     }
 
-    /// Rolls back or pauses after a replica has failed. If the rollback itself fails, it pauses for the user to decide.
+    /// Rolls back or pauses the rollout after a replica has failed. A failure during a rollback always pauses, for the user
+    /// to decide.
     private mutating func abort(_ desired: DesiredApp, _ version: AppVersion, _ failure: SlotFailure) async throws {
         failures = []
         let reason = "\(failure.id) does not work: \(failure.reason)"
@@ -214,7 +224,8 @@ struct RolloutDriver {
 }
 
 extension DesiredApp {
-    /// The replicas that test the new revision. This leaves out unchanged services, and replicas whose volumes are being moved.
+    /// The replicas that already have the new revision, in the services that the rollout changes. The rollout waits for
+    /// these replicas to become ready.
     fileprivate var updatedReplicas: [RolloutGate.Replica] {
         let (old, pinned) = (rollout?.slots ?? [], pinned)
         let former = (rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
@@ -225,7 +236,7 @@ extension DesiredApp {
         let replicas = changing.flatMap { service in
             let specification = SpecificationHash(of: service)
             return assignment.entries.filter { id, _ in
-                id.service == service.name && !old.contains(id) && !isMovingVolumes(of: id)
+                id.service == service.name && !old.contains(id)
             }
             .map { RolloutGate.Replica(id: $0.slot, node: $0.node, service: service, specification: specification) }
         }

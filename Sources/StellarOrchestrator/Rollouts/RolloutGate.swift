@@ -14,12 +14,12 @@ struct RolloutGate: Sendable {
         var node: String
         var service: Service
         var specification: SpecificationHash
-        /// The latest report from its node.
+        /// The latest status that the replica's node has reported; nil if there is none yet.
         var status: ReplicaStatus?
     }
 
     enum Verdict: Sendable, Hashable {
-        /// These replicas are not ready yet.
+        /// The rollout must wait, because the listed replicas are not ready yet.
         case wait([ContainerID])
         case passed
         case failed(ContainerID, String)
@@ -31,14 +31,16 @@ struct RolloutGate: Sendable {
         case failed(String)
     }
 
-    /// The process of each replica, and when it was first seen.
+    /// The process id of each replica and when it was first seen, to measure `min_healthy_time`.
     private var runs: [ContainerID: (pid: UInt32, since: Instant)] = [:]
     private var working = 0
-    /// Replicas that missed their deadline, of services with `on_failure: continue`.
+    /// Replicas that missed their `progress_deadline` but do not block the rollout, because their service has `on_failure:
+    /// continue`.
     private var overdue: Set<ContainerID> = []
     /// When the number of ready replicas last changed. `progress_deadline` counts from here.
     private var lastProgress: Instant
-    /// When the next replica without a health check will have run for long enough, as of the last verdict.
+    /// The earliest time at which a pending replica without a health check reaches `min_healthy_time`. Each verdict updates
+    /// it, so that the driver knows when to check again.
     private(set) var nextReady: Instant?
 
     init(now: Instant) {
@@ -88,7 +90,8 @@ struct RolloutGate: Sendable {
     }
 
     private mutating func state(of replica: Replica, now: Instant) -> State {
-        // The status may still describe the old container.
+        // Treat the replica as pending until its node reports a status for the new spec. An earlier status describes the old
+        // container.
         guard let status = replica.status, status.specification ?? replica.specification == replica.specification,
             case .known(let state) = status.state
         else { return .pending }

@@ -4,9 +4,10 @@ import StellarSystem
 
 /// Resolves image tags to digests once for each command, so that all nodes run the same image even if a tag is pushed again.
 struct ImageResolver {
-    /// How many other nodes to ask if this one fails. They may have other credentials, or a copy of the image.
+    /// How many other nodes to ask if this node cannot resolve an image tag. Other nodes may have different registry
+    /// credentials, or a cached copy of the image.
     private static let maximumFallbackNodes = 3
-    /// After this time, the progress says that the command is waiting for the registry.
+    /// How long a tag lookup may take before the user is told that the command is waiting for the registry.
     private static let reportDelay = Duration.seconds(1)
 
     let context: OrchestratorContext
@@ -66,7 +67,8 @@ struct ImageResolver {
                 !$0.isSelf && $0.takesContainers && service.node ?? $0.id == $0.id
             }
             .prefix(Self.maximumFallbackNodes)
-            // If no node reaches the registry, a local copy is the last resort.
+            // In parallel, ask the other nodes for a cached copy of the image. Its digest is used only if no node can reach
+            // the registry.
             async let copy = policy == nil ? firstDigest(of: service.image, .never, on: nodes) : nil
             var found = await firstDigest(of: service.image, policy, on: nodes)
             if found == nil { found = await copy }
@@ -93,7 +95,8 @@ struct ImageResolver {
         }
     }
 
-    /// Of the policies of services that share an image, the one that asks the registry most often.
+    /// Picks the pull policy that contacts the registry most often. Used when services with different policies share an
+    /// image.
     private static func strictest(_ policies: [PullPolicy?]) -> PullPolicy? {
         if policies.contains(.always) { return .always }
         if policies.contains(nil) { return nil }

@@ -2,16 +2,16 @@ import Logging
 import StellarCore
 import StellarState
 
-/// Gathers the input for `Placement`, and makes sure that the chosen nodes can really run their replicas.
+/// Chooses nodes for an app's replicas with `Placement`, and verifies the choice by checking ports and pulling images there.
 struct Scheduler {
     let context: OrchestratorContext
 
     /// The result of pulling images on one node.
     private enum Pull: Sendable {
-        case done(imagesWithVolumes: Set<String>)
+        case done(imageVolumes: [String: [String]])
         /// The node cannot pull an image.
         case failed(SlotFailure)
-        /// The node does not respond, or its containerd does not.
+        /// The node or its containerd does not respond.
         case unavailable(Cause)
     }
 
@@ -27,13 +27,13 @@ struct Scheduler {
     ) async throws -> DesiredApp {
         var excluded: [String: Cause] = [:]
         var platforms: [String: Set<String>] = [:]
-        var imagesWithVolumes: Set<String> = []
+        var imageVolumes: [String: [String]] = [:]
         do { try await context.agent.recover() } catch { excluded[context.node.id] = Cause(of: error) }
         while true {
             let nodes = await context.nodes()
             var input = input(for: name, nodes: nodes, excluding: excluded)
             input.platforms = platforms
-            input.imagesWithVolumes = imagesWithVolumes
+            input.imageVolumes = imageVolumes
             if input.nodes.isEmpty, let error = excluded[context.node.id] { throw error }
             let desired = try place(input)
             try await checkPorts(of: desired, since: previous)
@@ -68,17 +68,19 @@ struct Scheduler {
             }
             if let cause = unavailable.first {
                 guard unavailable.count < candidates.count else { throw cause }
-                // Probe the rest at once. Otherwise each silent node would cost another timeout.
+                // One node is unavailable, so probe all remaining nodes in parallel before placing again. Otherwise each
+                // unresponsive node would be found in a separate attempt, with its own timeout.
                 for node in await silent(nodes.filter { excluded[$0.id] == nil }) {
                     excluded[node] = Cause(.unavailable, "it does not respond")
                 }
                 continue
             }
-            let known = imagesWithVolumes.union(desired.imagesWithVolumes)
-            for case (_, .done(let images)) in pulls { imagesWithVolumes.formUnion(images) }
-            guard imagesWithVolumes.isSubset(of: known) else { continue }
+            for case (_, .done(let declared)) in pulls { imageVolumes.merge(declared) { known, _ in known } }
+            var result = desired
+            result.addImageVolumes(imageVolumes)
+            guard result.app == desired.app || imageVolumes == input.imageVolumes else { continue }
             try await context.agent.checkAddresses(for: starts.filter { $0.node == context.node.id }.map(\.slot))
-            return desired
+            return result
         }
     }
 
@@ -94,7 +96,8 @@ struct Scheduler {
             $0.takesContainers && excluded[$0.id] == nil && store.reasonAgainst($0.id) == nil
         }
         let (eligibleIDs, allIDs) = (Set(eligible.map(\.id)), Set(nodes.map(\.id)))
-        // Right after a start, the store knows nodes that gossip has not found yet.
+        // Also count as unavailable the nodes that are in the store but that gossip has not found yet, as happens right
+        // after startup.
         let unavailable =
             nodes.filter { !eligibleIDs.contains($0.id) }
             + store.machines.filter { !allIDs.contains($0) }.map(NodeView.unknown)
@@ -110,12 +113,13 @@ struct Scheduler {
         )
         input.responding = Set(unavailable.filter(\.isAvailable).map(\.id))
         input.before = apps[app]?.app
-        input.homes = store.homes(of: app)
+        input.homes = context.cache.volumeCatalog(of: app).homes
         input.takenPorts = PortTable.taken(by: apps.values, without: app)
         return input
     }
 
-    /// - Returns: the result of each node that needs images, sorted by node.
+    /// Pulls the images that `plan` needs on `nodes` in parallel. Returns the result of each node that needed images, sorted
+    /// by name.
     private func pull(
         _ plan: AppPlan,
         on nodes: [NodeView],
@@ -131,7 +135,7 @@ struct Scheduler {
                         return (
                             node.id,
                             outcome.failures.first.map(Pull.failed)
-                                ?? .done(imagesWithVolumes: outcome.imagesWithVolumes)
+                                ?? .done(imageVolumes: outcome.imageVolumes)
                         )
                     } catch {
                         try Task.checkCancellation()
@@ -152,7 +156,10 @@ struct Scheduler {
         }
     }
 
-    /// The platforms left to try after a pull failed on `node`; nil if there are none.
+    /// The platforms (OS and CPU architecture) on which to retry an image after its pull failed on `node`; nil if none is
+    /// left.
+    ///
+    /// - Parameter remaining: the platforms not ruled out by earlier failures; nil on the first failure.
     private func otherPlatforms(than node: String, among nodes: [Node], remaining: Set<String>?) -> Set<String>? {
         guard let platform = nodes.first(where: { $0.id == node })?.capacity?.platform else { return nil }
         let others = (remaining ?? Set(nodes.compactMap(\.capacity?.platform))).subtracting([platform])
@@ -162,7 +169,7 @@ struct Scheduler {
     /// Checks the newly published ports for conflicts with other processes on the target nodes.
     private func checkPorts(of desired: DesiredApp, since previous: DesiredApp?) async throws {
         let before = previous.map { PortTable([$0]).entries } ?? []
-        // A mesh port is open on every node, which is the key nil.
+        // Group the new ports by the set of nodes to check. Mesh-mode ports are open on every node, and use the key nil.
         var portsByNodes: [Set<String>?: [PublishedPort]] = [:]
         for entry in PortTable([desired]).entries {
             let existing = before.filter { $0.port == entry.port }

@@ -174,35 +174,20 @@ extension ContainerRuntime {
 
     private func volumes(
         _ specification: ContainerSpecification,
-        _ image: ImageConfiguration,
-        _ user: ImageUser,
-        _ mounts: [ContainerdMount]
+        user: ImageUser,
+        root: [ContainerdMount]
     ) async throws -> [StellarCore.Mount] {
         let service = specification.service
-        guard let directory = specification.volumes, let id = ContainerID(specification.id), !id.isTemporary,
-            !service.volumes.isEmpty || !image.volumes.isEmpty
+        guard !service.volumes.isEmpty, let directory = specification.volumes,
+            let replica = specification.volumeOwner ?? ContainerID(specification.id)
         else { return [] }
-        let folders = VolumeFolders(directory: directory)
-        if service.volumes.contains(where: { !$0.subpath.isEmpty }),
-            let other = try await containers(filters: []).first(where: { container in
-                ContainerID(container.id)?.isTemporary == true
-                    && service.volumes.contains { folders.canReplace($0, of: id, container) }
-            })
-        {
-            throw RPCError(
-                .failedPrecondition,
-                "\(id) waits for the end of a command in \(other.id), which has its volume"
-            )
+        let others = try await containers(filters: []).filter {
+            $0.id != specification.id && ContainerID($0.id)?.app == replica.app
         }
         return try await NIOThreadPool.singleton.runIfActive {
             try self.specified(specification) { () throws(SpecError) in
-                try folders.mounts(
-                    of: service,
-                    id,
-                    image: image,
-                    root: LayeredRoot(mounts: mounts),
-                    owner: user
-                )
+                try VolumeFolders(directory: directory)
+                    .mounts(of: service, replica: replica, root: LayeredRoot(mounts: root), owner: user, others: others)
             }
         }
     }
@@ -218,14 +203,14 @@ extension ContainerRuntime {
         }
     }
 
-    /// The OCI specification in its stored form. Creates missing volumes, and source folders of bind mounts.
+    /// The OCI specification in its stored form. Also prepares the volumes and the sources of bind mounts.
     private func encodedSpecification(
         _ specification: ContainerSpecification,
         image: ImageConfiguration,
         user: ImageUser,
         _ mounts: [ContainerdMount]
     ) async throws -> ContainerInfo.Document {
-        let volumes = try await volumes(specification, image, user, mounts)
+        let volumes = try await volumes(specification, user: user, root: mounts)
         let service = specification.service
         let mapping = service.userNamespace == .auto ? UserMapping(container: specification.id) : nil
         let owner = user.onNode(mapping)

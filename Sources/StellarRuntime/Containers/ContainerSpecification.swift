@@ -21,8 +21,10 @@ package struct ContainerSpecification: Sendable, Hashable {
     package var hostnameFile: String?
     /// The file mounted as /etc/resolv.conf; nil leaves the image's.
     package var resolvConf: String?
-    /// The folder of the node's volumes; nil makes none, also not for the image.
+    /// The directory with the node's volumes; nil mounts none.
     package var volumes: String?
+    /// The replica whose volumes the container mounts, if that is not the container itself.
+    package var volumeOwner: ContainerID?
     /// Labels of the container. One under `stellar.io/` marks it as Stellar's, see
     /// ``ContainerRuntime/sweep(keeping:)``.
     package var labels: [String: String]

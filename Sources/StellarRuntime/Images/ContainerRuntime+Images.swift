@@ -86,11 +86,6 @@ extension ContainerRuntime {
         }
     }
 
-    /// Whether an image on this node declares volumes.
-    package func declaresVolumes(_ reference: String) async throws -> Bool {
-        try await !imageConfiguration(reference).volumes.isEmpty
-    }
-
     // MARK: Within the module
 
     /// The record of an image's name; nil if it does not exist.

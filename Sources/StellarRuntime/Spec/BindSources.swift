@@ -1,29 +1,27 @@
 import Glibc
 package import StellarCore
 
-/// The source folders of bind mounts on the node.
+/// The sources of bind mounts on the node.
 package enum BindSources {
-    /// Creates missing source folders: 0755, owned by the process's user; missing parents belong to root.
+    /// Checks that the sources exist, and creates the missing ones that have `"create": true`. A new directory has mode 0755 and
+    /// belongs to the process's user; missing parents belong to root.
     ///
-    /// Blocking. Safe to repeat; an existing file or folder stays as it is.
+    /// This blocks, and is safe to repeat.
     ///
-    /// A typing error, or another node than the one with the data, must not look like an empty folder: without
-    /// `Mount.createsSource`, a folder is made only where the image has one, too.
-    ///
-    /// - Parameter isFolder: whether the image has a folder at a path, or a regular file; nil: neither.
-    /// - Throws: ``SpecError`` naming the mount and the reason.
+    /// - Parameter isFolder: whether the image has a directory or a regular file at a path; nil if it has neither.
+    /// - Throws: ``SpecError`` if a source is missing. An unmounted share or a typo must not look like an empty directory.
     package static func prepare(
         _ mounts: [StellarCore.Mount],
         owner: ImageUser,
         isFolder: (String) -> Bool?
     ) throws(SpecError) {
         for mount in mounts where mount.type == "bind" && access(mount.source, F_OK) != 0 {
-            let isFolder = SpecMounts.ownFiles.contains(mount.destination) ? false : isFolder(mount.destination)
-            guard isFolder ?? mount.createsSource else {
+            let isFile = SpecMounts.ownFiles.contains(mount.destination) || isFolder(mount.destination) == false
+            guard mount.createsSource, !isFile else {
                 let fix =
-                    isFolder == nil
-                    ? "create it on the node, or add \"create\": true to the mount to start with an empty directory"
-                    : "a file belongs there; create the file on the node"
+                    isFile
+                    ? "a file belongs there; create the file on the node"
+                    : "create or mount it on the node, or add \"create\": true to the mount to start with an empty directory"
                 throw SpecError(description: "mount \(mount.destination): this node has no \(mount.source); \(fix)")
             }
             try makeFolders(of: mount, owner)

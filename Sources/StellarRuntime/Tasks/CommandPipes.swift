@@ -61,9 +61,12 @@ final class CommandPrinter: Sendable {
     /// The next bytes; nil at the end.
     func next() async throws -> ByteBuffer? { try await reader.next(from: channel) }
 
+    /// Makes the command's writes fail. Unlike ``close()``, this keeps ``path`` valid.
+    func stopReading() { channel.close(promise: nil) }
+
     func close() {
         started()
-        channel.close(promise: nil)
+        stopReading()
     }
 }
 

@@ -1,4 +1,5 @@
 import FoundationEssentials
+import Glibc
 import StellarSystem
 
 /// The control group of a container's task, read from the kernel.
@@ -8,6 +9,7 @@ package struct ContainerCgroup: Sendable {
     private let unified: String
     /// Version 1 has a hierarchy for each controller.
     private let (memory, cpu, pids): (String, String, String)
+    private let freezer: String
 
     /// - Parameters:
     ///   - namespace: the containerd namespace, see ``SpecInput``.
@@ -17,6 +19,29 @@ package struct ContainerCgroup: Sendable {
         unified = "\(root)/\(namespace)/\(id)"
         func hierarchy(_ controller: String) -> String { "\(root)/\(controller)/\(namespace)/\(id)" }
         (memory, cpu, pids) = (hierarchy("memory"), hierarchy("cpuacct"), hierarchy("pids"))
+        freezer = hierarchy("freezer")
+    }
+
+    /// Freezes or thaws the group's processes, and waits up to five seconds for that to take effect.
+    func setFrozen(_ isFrozen: Bool) async throws {
+        let isUnified = access("\(unified)/cgroup.freeze", F_OK) == 0
+        let control = isUnified ? "\(unified)/cgroup.freeze" : "\(freezer)/freezer.state"
+        let value = isUnified ? (isFrozen ? "1" : "0") : (isFrozen ? "FROZEN" : "THAWED")
+        // systemd can make the daemon's own view of the cgroups read-only.
+        try await VolumeFolders.blocking {
+            try HostMounts.run {
+                let file = open(control, O_WRONLY | O_CLOEXEC)
+                guard file >= 0 else { throw VolumeFolders.failure("open", control) }
+                defer { close(file) }
+                guard write(file, value, value.utf8.count) >= 0 else { throw VolumeFolders.failure("write", control) }
+            }
+        }
+        for _ in 0..<500 {
+            guard let state = ProcFile.read(isUnified ? "\(unified)/cgroup.events" : control) else { return }
+            if state.contains(isUnified ? "frozen \(value)" : value) { return }
+            try await Task.sleep(for: .milliseconds(10))
+        }
+        throw SpecError(description: "timed out waiting for \(control)")
     }
 
     /// What a container uses.

@@ -96,7 +96,7 @@ extension ContainerRuntime {
         }
     }
 
-    private func resume(_ id: String) async throws {
+    func resume(_ id: String) async throws {
         var request = ContainerdTasksResumeTaskRequest()
         request.containerID = id
         do {

@@ -1,38 +1,101 @@
+import NIOCore
 import StellarSystem
 
-/// The host's own programs for files: they handle trees of any depth, and every kind of file.
+/// Runs the host's file utilities, which handle trees of any depth and every kind of file.
 enum HostProgram {
     struct End {
         var status: Int32
         var output: String
-        /// What it says about files that it cannot read or write.
+        /// The first lines of its standard error.
         var reason: String
+    }
+
+    /// The pipes to and from a process, which opens them by their paths.
+    struct Pipes: Sendable {
+        let input: CommandInput
+        let output: CommandPrinter
+
+        init() async throws {
+            input = try await CommandInput()
+            do {
+                output = try await CommandPrinter()
+            } catch {
+                input.close()
+                throw error
+            }
+        }
+
+        /// Writes to the process until `next` returns nil or the process exits. Its status says whether that is an error.
+        func feed(_ next: () async throws -> ByteBuffer?) async throws {
+            defer { input.end() }
+            while let bytes = try await next(), (try? await input.write(bytes)) != nil {}
+        }
+
+        /// Call this when the process has exited. Reads then reach the end, and writes fail.
+        func processExited() {
+            input.close()
+            output.started()
+        }
+
+        func close() {
+            input.close()
+            output.close()
+        }
     }
 
     private static let folders = "/usr/bin:/bin"
     /// Much longer than any volume takes.
     private static let timeLimit = Duration.seconds(7 * 86_400)
-    /// A line for each file that it cannot read.
+    /// Enough for a line about each file that cannot be read.
     private static let maximumOutput = 8 << 20
     private static let maximumReasons = 3
 
-    static func run(_ name: String, _ arguments: [String]) async throws -> End {
+    static func run(_ name: String, _ arguments: [String], input: [UInt8] = []) async throws -> End {
+        try await run(name, command: [try path(of: name)] + arguments, input: input)
+    }
+
+    /// Runs a program with its standard input and output connected to `pipes`.
+    static func run(_ name: String, _ arguments: [String], pipes: Pipes) async throws -> End {
+        defer { pipes.processExited() }
+        let script = "exec \"$@\" <\(pipes.input.path) >\(pipes.output.path)"
+        return try await run(name, command: ["/bin/sh", "-c", script, "sh", try path(of: name)] + arguments, input: [])
+    }
+
+    /// Runs a program, and passes its output to `body` as it arrives.
+    static func read(
+        _ name: String,
+        _ arguments: [String],
+        _ body: (ByteBuffer) async throws -> Void
+    ) async throws -> End {
+        let pipes = try await Pipes()
+        defer { pipes.close() }
+        async let end = run(name, arguments, pipes: pipes)
+        while let bytes = try await pipes.output.next() { try await body(bytes) }
+        return try await end
+    }
+
+    private static func path(of name: String) throws -> String {
         guard let path = ProgramSearch.path(of: name, in: folders) else {
-            throw SpecError(description: "this host has no program \(name) in \(folders)")
+            throw SpecError(description: "\(name) is not installed in \(folders); install it (see: stellar doctor)")
         }
+        return path
+    }
+
+    private static func run(_ name: String, command: [String], input: [UInt8]) async throws -> End {
         let run = ProgramRun(
-            path: path,
-            arguments: arguments,
+            path: command[0],
+            arguments: Array(command.dropFirst()),
             environment: ["PATH": folders, "LC_ALL": "C"],
-            input: [],
+            input: input,
             outputLimit: maximumOutput,
             timeLimit: timeLimit
         )
         switch try await run.outcome() {
         case .ended(.exited(let status), let output, let errors):
-            // Its last line only says that there were errors.
-            let lines = String(decoding: errors, as: UTF8.self).split(separator: "\n").prefix(maximumReasons)
-                .filter { !$0.contains("previous errors") }.map { $0.replacing("\(path): ", with: "") }
+            // The last line of tar and rsync only says that there were errors.
+            let lines = String(decoding: errors, as: UTF8.self).split(separator: "\n")
+                .filter { !$0.contains("previous errors") }.prefix(maximumReasons)
+                .map { $0.split(separator: "\(name): ", maxSplits: 1).last ?? $0 }
             return End(
                 status: status,
                 output: String(decoding: output, as: UTF8.self),
@@ -40,7 +103,7 @@ enum HostProgram {
             )
         case .ended(.signalled(let signal), _, _): throw SpecError(description: "\(name) got signal \(signal)")
         case .failed(let reason): throw SpecError(description: "\(name) \(reason)")
-        case .timedOut: throw SpecError(description: "\(name) takes too long")
+        case .timedOut: throw SpecError(description: "\(name) timed out")
         }
     }
 }

@@ -1,47 +1,99 @@
+import Glibc
 package import NIOCore
 
-/// Volumes as tar archives, by the host's `tar`: with owners, modes, sparse files and extended attributes.
+/// Packs and unpacks volumes with the host's `tar`, preserving owners, modes, sparse files and extended attributes.
 package enum VolumeArchive {
     private static let options = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"]
+    /// The first bytes of a compressed archive (RFC 1952, RFC 8878), and the program that decompresses it.
+    private static let decompressors: [(magic: [UInt8], program: String)] = [
+        ([0x1F, 0x8B], "gzip"), ([0x28, 0xB5, 0x2F, 0xFD], "zstd"), ([0x50, 0x2A, 0x4D, 0x18], "zstd"),
+    ]
 
-    /// An archive could not be read or written whole.
+    /// An archive could not be read or written completely.
     package struct Failure: Error, Hashable, CustomStringConvertible {
         package var description: String
     }
 
-    /// Packs what is in a folder.
+    /// Packs the contents of a directory, no faster than `body` takes the bytes.
     ///
-    /// - Parameter body: gets the bytes, which wait for it.
+    /// - Throws: ``Failure``, also if the directory was removed or replaced meanwhile, which tar does not notice.
     package static func pack(_ folder: String, _ body: (ByteBuffer) async throws -> Void) async throws {
-        let output = try await CommandPrinter()
-        defer { output.close() }
-        async let end = run(["-cf", output.path, "--sparse", "-C", folder, "."]) { output.started() }
-        while let bytes = try await output.next() { try await body(bytes) }
-        // 1: a file changed meanwhile.
-        let result = try await end
+        // While the directory is open, its inode number cannot be reused.
+        let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw VolumeFolders.failure("read", folder) }
+        defer { close(descriptor) }
+        let result = try await HostProgram.read("tar", options + ["-cf", "-", "--sparse", "-C", folder, "."], body)
+        // Status 1 means that a file changed while it was read.
         guard result.status <= 1 else { throw Failure(description: result.reason) }
+        var before = stat()
+        var after = stat()
+        guard fstat(descriptor, &before) == 0, stat(folder, &after) == 0, before.st_ino == after.st_ino else {
+            throw Failure(description: "the volume was removed or replaced while it was read")
+        }
     }
 
-    /// Unpacks an archive into an empty folder.
+    /// Unpacks an archive into an empty directory. It may be compressed with gzip or zstd.
     ///
-    /// - Parameter next: Returns the next bytes, or nil at the end. On success it has been read to its end.
-    package static func unpack(into folder: String, _ next: () async throws -> ByteBuffer?) async throws {
-        let input = try await CommandInput()
-        defer { input.close() }
-        async let end = run(["-xpf", input.path, "--same-owner", "-C", folder]) { input.close() }
-        var bytes = try await next()
-        // A write fails if tar has exited. Its status says whether that is an error.
-        while let part = bytes, (try? await input.write(part)) != nil { bytes = try await next() }
-        input.end()
+    /// - Parameter next: returns the next bytes, or nil at the end. On success it has been read to its end.
+    /// - Returns: false if the archive's end marker is missing. tar accepts an archive that is cut off between two files.
+    package static func unpack(into folder: String, _ next: () async throws -> ByteBuffer?) async throws -> Bool {
+        var head = ByteBuffer()
+        var hasEnded = false
+        while head.readableBytes < 4, !hasEnded {
+            if let bytes = try await next() { head.writeImmutableBuffer(bytes) } else { hasEnded = true }
+        }
+        let program = decompressors.first { head.readableBytesView.starts(with: $0.magic) }?.program
+        var first: ByteBuffer? = head
+        func bytes() async throws -> ByteBuffer? {
+            if let head = first.take() { return head }
+            return hasEnded ? nil : try await next()
+        }
+        guard let program else { return try await unpackTar(into: folder, bytes) }
+
+        let pipes = try await HostProgram.Pipes()
+        defer { pipes.close() }
+        async let end = HostProgram.run(program, ["-dc"], pipes: pipes)
+        async let isComplete = {
+            // If tar fails, the decompressor must not wait for a reader forever.
+            defer { pipes.output.stopReading() }
+            return try await unpackTar(into: folder, pipes.output.next)
+        }()
+        try await pipes.feed(bytes)
+        let hasEndMarker = try await isComplete
+        let result = try await end
+        guard result.status == 0 else { throw Failure(description: result.reason) }
+        return hasEndMarker
+    }
+
+    private static func unpackTar(into folder: String, _ next: () async throws -> ByteBuffer?) async throws -> Bool {
+        let pipes = try await HostProgram.Pipes()
+        defer { pipes.close() }
+        async let end = HostProgram.run("tar", options + ["-xpf", "-", "--same-owner", "-C", folder], pipes: pipes)
+        var marker = EndMarker()
+        var hasEnded = false
+        func bytes() async throws -> ByteBuffer? {
+            let bytes = try await next()
+            if let bytes { marker.add(bytes) } else { hasEnded = true }
+            return bytes
+        }
+        try await pipes.feed(bytes)
         let result = try await end
         guard result.status == 0 else { throw Failure(description: result.reason) }
         // tar exits at the end marker and ignores the padding after it, but the caller's checksum includes the padding.
-        while bytes != nil { bytes = try await next() }
+        while !hasEnded { _ = try await bytes() }
+        return marker.isPresent
     }
 
-    /// - Parameter ended: called when tar has ended, however it did.
-    private static func run(_ arguments: [String], _ ended: @Sendable () -> Void) async throws -> HostProgram.End {
-        defer { ended() }
-        return try await HostProgram.run("tar", options + arguments)
+    /// Checks that a stream ends with two blocks of zeros (tar(5)).
+    struct EndMarker {
+        private static let length = 1024
+        private var trailingZeros = 0
+
+        var isPresent: Bool { trailingZeros >= Self.length }
+
+        mutating func add(_ bytes: ByteBuffer) {
+            let zeros = bytes.readableBytesView.suffix(Self.length).reversed().prefix { $0 == 0 }.count
+            trailingZeros = zeros == bytes.readableBytes ? min(trailingZeros + zeros, Self.length) : zeros
+        }
     }
 }

@@ -26,15 +26,31 @@ extension ClusterSimulation {
     /// How long a daemon may take to respond while its disk is idle.
     private static let responseLimit = Duration.seconds(10)
 
+    /// How often the simulated operator looks for replicas that are waiting for a volume.
+    private static let advicePeriod = Duration.seconds(3)
+
     /// Clears all faults, restarts crashed daemons and waits for convergence. Records violations if it times out.
     func recover(_ network: SimulatedNetwork) {
         gossip.network = network
         for host in hosts { host.faults = HostFaults() }
         crashes = []
         for index in 0..<count { restart(index) }
-        if !run(within: Self.convergenceLimit, until: { isQuiet && differences().isEmpty }) {
-            ledger.add(differences())
+        var nextAdvice = time + Self.advicePeriod.inNanoseconds
+        let isConverged = run(within: Self.convergenceLimit) {
+            if isQuiet, differences().isEmpty { return true }
+            if time >= nextAdvice {
+                nextAdvice = time + Self.advicePeriod.inNanoseconds
+                if isConnected { followVolumeAdvice() }
+            }
+            return false
         }
+        guard isConverged else { return ledger.add(differences()) }
+        volumeLedger.knownEverywhere = Set(volumeLedger.branches.filter { $0.length > 0 }.map(\.volume))
+    }
+
+    /// Whether all daemons run and see each other.
+    private var isConnected: Bool {
+        up.count == count && up.allSatisfy { views(of: $0).count(where: \.isAvailable) == count }
     }
 
     /// Whether the app caches agree and no command, move or rollout is running. A cheap precheck for ``differences()``.
@@ -68,7 +84,7 @@ extension ClusterSimulation {
     /// Returns the rollout statuses and placement records in a store, each with the name of its app.
     private func amendments(in store: ReplicatedStore) -> [(app: String, entry: StoreEntry)] {
         (store.entries(in: Tables.rollouts) + store.entries(in: Tables.placements)).map { entry in
-            (Tables.rollouts.key(of: entry)?.app ?? Tables.placements.key(of: entry)?.replica.app ?? "", entry)
+            (Tables.rollouts.key(of: entry)?.app ?? Tables.placements.key(of: entry)?.app ?? "", entry)
         }
     }
 
@@ -118,7 +134,7 @@ extension ClusterSimulation {
         }
         for desired in apps { for (id, move) in desired.moves { add(.stuck, "\(id), which left \(move.from)") } }
         for index in hosts.indices { found += hostDifferences(index, apps) }
-        return found
+        return found + volumeDifferences()
     }
 
     /// Returns the entries that must be equal in all stores. Tombstones are left out once ``passMonths()`` has run,
@@ -203,7 +219,8 @@ extension ClusterSimulation {
         for slot in slots where SimulatedHost.canPull(slot.service.image) {
             let container = host.containers[slot.id.description]
             if container?.isRunning != true {
-                add(.missing, "\(slot.id)")
+                let status = lives[index]?.daemon?.store.get(NestedKey(node(index).id, slot.id), from: Tables.replicas)
+                add(.missing, "\(slot.id): \(status?.reason ?? "no status")\(ledger.history(of: slot.id.app))")
             } else if container?.service != slot.service,
                 container.map({ SpecificationHash(of: $0.service) }) != SpecificationHash(of: slot.service)
             {

@@ -14,7 +14,11 @@ struct CommandLedger {
             case restart
             case rollout(AppCommand.RolloutChange)
             case rollback
-            case move(ContainerID, to: String)
+            case stop
+            case start
+            /// Moves the volumes that a name stands for.
+            case move(String, to: String)
+            case volume(OperatorCommand)
         }
 
         enum Outcome {
@@ -49,7 +53,7 @@ struct CommandLedger {
             switch kind {
             case .delete: return true
             case .create: return version == nil
-            case .scale, .restart, .rollout, .rollback, .move: return false
+            case .scale, .restart, .rollout, .rollback, .stop, .start, .move, .volume: return false
             }
         }
 
@@ -62,6 +66,8 @@ struct CommandLedger {
             return endTime >= earlier.time || mayRepeat
         }
 
+        var isAcknowledged: Bool { if case .acknowledged = outcome { true } else { false } }
+
         /// The version that the command wrote, or nil if it was not acknowledged or wrote no revision.
         var version: AppVersion.Write? {
             if case .acknowledged(let version) = outcome { version } else { nil }
@@ -71,13 +77,17 @@ struct CommandLedger {
         var description: String {
             let what =
                 switch kind {
-                case .create(let app): "create \(app.services.map { "\($0.name) x \($0.replicas) of \($0.image)" })"
+                case .create(let app):
+                    "create \(app.services.map { "\($0.name) x \($0.replicas) of \($0.image)\($0.node.map { " on " + $0 } ?? "")" })"
                 case .scale(let service, let replicas): "scale \(service) to \(replicas)"
                 case .delete: "delete"
                 case .restart: "restart"
                 case .rollout(let change): "rollout \(change)"
                 case .rollback: "rollback"
-                case .move(let id, let node): "move \(id) to \(node)"
+                case .stop: "stop"
+                case .start: "start"
+                case .move(let name, let node): "move \(name) to \(node)"
+                case .volume(let command): "\(command)"
                 }
             let end =
                 switch outcome {
@@ -108,6 +118,8 @@ struct CommandLedger {
                 return desired.app.service(named: service)?.replicas == replicas
             case (.rollout(let change), let desired?): return desired.command == "rollout \(change)"
             case (.rollback, let desired?): return desired.command.hasPrefix("rollback")
+            case (.stop, let desired?): return desired.command.hasPrefix("stop")
+            case (.start, let desired?): return desired.command.hasPrefix("start")
             case (.delete, nil): return true
             default: return false
             }
@@ -156,6 +168,10 @@ struct CommandLedger {
             case twice = "what may run once runs twice"
             case unhealed = "a replica of a lost node does not run elsewhere in time"
             case restless = "a replica moves twice for one failure, or without one"
+            case staleData = "a replica runs on empty or older data"
+            case lostWrite = "an acknowledged write is lost"
+            case tornCopy = "a copy was made of data that was changing"
+            case standby = "a standby copy is not updated"
         }
 
         var rule: Rule
@@ -168,6 +184,11 @@ struct CommandLedger {
     private(set) var commands: [Command] = []
     private(set) var violations: [Violation] = []
 
+    /// The faults that were injected, for failure reports.
+    private var notes: [(time: Int64, app: String, text: String)] = []
+    /// Whether a node's database was lost or replaced with an older copy.
+    private(set) var hasLostRecords = false
+
     private static let maximumViolations = 20
 
     mutating func add(_ rule: Violation.Rule, at time: Int64, _ detail: String) {
@@ -177,6 +198,10 @@ struct CommandLedger {
 
     mutating func add(_ found: [Violation]) {
         for violation in found { add(violation.rule, at: violation.time, violation.detail) }
+    }
+
+    mutating func note(_ text: String, at time: Int64, app: String) {
+        notes.append((time, app, "\(Double(time / 1_000_000) / 1000) s, \(text)"))
     }
 
     /// Records a new command and returns its index.
@@ -200,6 +225,7 @@ struct CommandLedger {
     ///
     /// `isHeld` returns whether another disk has the given version of an app's record, or a newer one.
     mutating func lostDisk(of node: Int, isHeld: (_ app: String, _ version: AppVersion.Write) -> Bool) {
+        hasLostRecords = true
         for number in commands.indices where commands[number].node == node { commands[number].mayRepeat = true }
         for number in commands.indices {
             guard let version = commands[number].version, !isHeld(commands[number].app, version) else { continue }
@@ -216,7 +242,13 @@ struct CommandLedger {
         }
         return app.services.map(Shape.init).allSatisfy { shape in
             let own = created.filter { $0.name == shape.name }
-            let isScaled = kinds.contains { if case .scale(shape.name, shape.replicas) = $0 { true } else { false } }
+            let isScaled = kinds.contains {
+                switch $0 {
+                case .scale(shape.name, shape.replicas): true
+                case .stop: shape.replicas == 0
+                default: false
+                }
+            }
             return own.contains { $0.image == shape.image }
                 && (isScaled || own.contains { $0.replicas == shape.replicas })
         }
@@ -242,16 +274,17 @@ struct CommandLedger {
             reversed.append(deploy)
         }
         let moves = all.filter { if case .move = $0.kind { true } else { false } }
-        if let move = moves.last, case .move(let id, let node) = move.kind, case .acknowledged = move.outcome {
-            // A concurrent or later command may have removed the replica and placed it again.
+        if let move = moves.last, case .move(let name, let node) = move.kind, case .acknowledged = move.outcome {
+            // A move that failed may still complete, and an operator may have chosen another primary.
             let isExplained = all.contains { other in
                 switch other.kind {
-                case .create, .delete, .rollback, .rollout(.undo): other.endTime >= move.time || other.mayRepeat
-                case .move: other.endTime >= move.time && other.time < move.time
-                case .scale, .restart, .rollout: false
+                case .move: other.time < move.time && (other.endTime >= move.time || !other.isAcknowledged)
+                case .volume: other.endTime >= move.time || !other.isAcknowledged
+                default: false
                 }
             }
-            if !isExplained, desired.assignment[id] ?? node != node { reversed.append(move) }
+            let home = VolumeID(name).flatMap(desired.volumes.primary)?.node
+            if !isExplained, home ?? node != node { reversed.append(move) }
         }
         return reversed.filter { !$0.mayRepeat }.map(\.description)
     }
@@ -260,9 +293,12 @@ struct CommandLedger {
     var interrupted: Int { commands.count { if case .unknown = $0.outcome { true } else { false } } }
     var gone: Int { commands.count(where: \.isGone) }
     var pending: [Command] { commands.filter { if case .pending = $0.outcome { true } else { false } } }
-    /// Returns the commands for an app and their outcomes, one per line.
+    /// Returns the faults, and the commands for an app with their outcomes, one per line.
     func history(of app: String) -> String {
-        commands.filter { $0.app == app }.map { "\n      " + $0.description }.joined()
+        let lines =
+            notes.filter { $0.app == app }.map { ($0.time, $0.text) }
+            + commands.filter { $0.app == app }.map { ($0.time, $0.description) }
+        return lines.sorted { $0.0 < $1.0 }.map { "\n      " + $0.1 }.joined()
     }
 
     var apps: [String] { Set(commands.map(\.app)).sorted() }

@@ -6,17 +6,22 @@ import StellarSimulation
 /// The seed chooses the number of nodes, the network conditions, and a series of fault episodes during which clients
 /// send commands to random nodes. After each episode the faults are cleared and the invariants must hold (see
 /// ``ClusterSimulation/converge()``).
-struct DaemonScenario: Sendable {
+package struct DaemonScenario: Sendable {
     /// The kind of workload and faults that a scenario uses.
-    enum Focus: Sendable {
+    package enum Focus: Sendable {
         /// Three apps, and a few long episodes with all kinds of faults.
         case everything
         /// One app, and many short episodes of partitions and crashes. Exercises rollouts, rescheduling and leases.
         case rollouts
+        /// ``VolumeSchedules`` instead of episodes.
+        case volumes
     }
 
     /// The number of episodes in a ``Focus/rollouts`` scenario. They share one cluster startup and one final check.
     static let shortEpisodes = 20
+
+    /// The number of schedules in a ``Focus/volumes`` scenario.
+    static let volumeSchedules = 20
 
     let seed: UInt64
     let focus: Focus
@@ -58,16 +63,17 @@ struct DaemonScenario: Sendable {
             case .everything:
                 (0..<Int.random(in: 1...3, using: &random)).map { _ in DaemonEpisode(nodes: count, using: &random) }
             case .rollouts: (0..<Self.shortEpisodes).map { _ in DaemonEpisode(shortOn: count, using: &random) }
+            case .volumes: []
             }
         self.random = random
     }
 
     /// Runs the scenario on a dedicated thread, so that only the simulation's scheduler runs the daemons' jobs.
-    func run() async throws -> Outcome {
-        try await ClusterSimulation.inOwnThread { run(in: $0) }
+    func run(with defect: SimulatedVolumes.Defect? = nil) async throws -> Outcome {
+        try await ClusterSimulation.inOwnThread { run(in: $0, with: defect) }
     }
 
-    private func run(in directory: String) -> Outcome {
+    private func run(in directory: String, with defect: SimulatedVolumes.Defect?) -> Outcome {
         var random = random
         let cluster = ClusterSimulation(seed: random.next(), directory: directory)
         cluster.gossip.network = network
@@ -75,7 +81,14 @@ struct DaemonScenario: Sendable {
         var machines = SplitMix64(seed: seed)
         for _ in 0..<nodes { cluster.add(rate: .random(in: 0.96...1.04, using: &machines)) }
         var clients = SimulatedClients(seed: random.next(), focus: focus)
+        for host in cluster.hosts { host.volumeDefect = defect }
         cluster.run(for: .seconds(2))
+        if focus == .volumes {
+            var schedules = VolumeSchedules(cluster, seed: random.next())
+            while schedules.count < Self.volumeSchedules, cluster.ledger.violations.isEmpty {
+                schedules.runNext(on: network)
+            }
+        }
         for (index, episode) in episodes.enumerated() where cluster.ledger.violations.isEmpty {
             episode.run(cluster, &clients, using: &random)
             cluster.recover(network)
@@ -83,7 +96,7 @@ struct DaemonScenario: Sendable {
                 cluster.converge()
             }
         }
-        if focus == .rollouts || seed.isMultiple(of: 4), cluster.ledger.violations.isEmpty {
+        if focus == .rollouts || focus == .everything && seed.isMultiple(of: 4), cluster.ledger.violations.isEmpty {
             cluster.checkHealing(of: .random(in: 0..<nodes, using: &machines))
         }
         let outcome = Outcome(
@@ -103,8 +116,8 @@ struct DaemonScenario: Sendable {
 
 extension DaemonScenario: CustomStringConvertible {
     /// A summary of the scenario, for failure reports.
-    var description: String {
-        let steps = episodes.map { "\($0)" }.joined(separator: "; ")
+    package var description: String {
+        let steps = focus == .volumes ? "volume schedules" : episodes.map { "\($0)" }.joined(separator: "; ")
         return "seed \(seed): daemons on \(nodes) nodes, \(Int(network.loss * 100)) % loss; \(steps)"
     }
 }

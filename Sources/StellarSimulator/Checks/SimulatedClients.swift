@@ -40,7 +40,7 @@ struct SimulatedClients {
             case 5: .restart
             case 8:
                 .move(
-                    ContainerID(app: app, service: "db", replica: 0),
+                    "\(app).db.0.data",
                     to: "n\(Int.random(in: 0..<cluster.count, using: &random))"
                 )
             default: .delete
@@ -62,7 +62,7 @@ struct SimulatedClients {
         service.restart = .always
         service.network = Int.random(in: 0..<8, using: &random) != 0
         service.process.args = ["run"]
-        if name == "db" { service.volumes = [Volume(name: "data", destination: "/data")] }
+        if name == "db" { service.volumes = [Volume(name: "data", destination: "/data", scope: .replica)] }
         service.update.maxParallel = Int.random(in: 1...3, using: &random)
         service.lostAfter = .seconds([0, 5, 30].randomElement(using: &random) ?? 30)
         service.runsOnce = Int.random(in: 0..<4, using: &random) == 0
@@ -88,6 +88,7 @@ extension ClusterSimulation {
         guard let life = lives[index], let daemon = life.daemon else { return }
         let command = CommandLedger.Command(app: app, kind: kind, node: index, time: self.time)
         let number = self.ledger.begin(command)
+        if case .volume(let command) = kind, let volume = command.removedVolume { volumeLedger.deleted.insert(volume) }
         task(life) {
             let outcome: CommandLedger.Command.Outcome
             do { outcome = .acknowledged(try await Self.result(of: kind, app, daemon.apps)) } catch {
@@ -132,8 +133,13 @@ extension ClusterSimulation {
         case .restart:
             try await apps.restarts.restart(app) { _ in }
             return nil
-        case .move(let id, let node):
-            _ = try await apps.volumeMover.move(id, to: node, report: { _ in }, copy: { _ in })
+        case .stop: command = .stop(app)
+        case .start: command = .start(app)
+        case .move(let name, let node):
+            _ = try await apps.volumes.move(name, to: node) { _ in }
+            return nil
+        case .volume(let command):
+            try await command.run(with: apps.volumes)
             return nil
         }
         return try await apps.commands.run(command) { _ in }

@@ -10,12 +10,13 @@ package struct AppCache: Sendable {
     package private(set) var apps: [String: DesiredApp] = [:]
     /// The version of each app, including deleted apps.
     package private(set) var versions: [String: AppVersion] = [:]
-    /// When each app's latest command arrived, in seconds since 1970. Missing if it arrived before the daemon started.
+    /// When this node received each app's latest command, in seconds since 1970. Apps loaded at startup have no entry.
     package private(set) var arrivals: [String: Int64] = [:]
-    /// The decoding error of each app whose records cannot be read. ``apps`` keeps its previous state.
+    /// The decoding error of each app whose records cannot be read. Such an app keeps its last readable state in ``apps``.
     package private(set) var undecodable: [String: String] = [:]
 
-    /// Replaces an app with the result of merging its records.
+    /// Updates the cached state of the app `name` by merging `records`. `arrival` is the time at which the records were
+    /// received, in seconds since 1970, or nil during startup.
     ///
     /// - Parameter records: nil if the store has nothing for the app.
     /// - Returns: whether the app changed.
@@ -50,7 +51,7 @@ package final class LiveAppCache: Sendable {
         self.logger = logger
         feeds = [
             store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
-            store.changes(in: Tables.confirmed),
+            store.changes(in: Tables.confirmed), store.changes(in: Tables.volumeClaims),
         ]
     }
 
@@ -64,7 +65,7 @@ package final class LiveAppCache: Sendable {
         for name in store.keys(in: Tables.apps) { update(name, arrival: nil) }
     }
 
-    /// Follows the store until cancelled.
+    /// Applies changes from the store to the cache until the task is cancelled.
     package func run() async {
         await withDiscardingTaskGroup { group in
             for feed in feeds {
@@ -75,7 +76,7 @@ package final class LiveAppCache: Sendable {
         }
     }
 
-    /// Reads an app from the store now, without waiting for the change feed.
+    /// Reloads an app from the store into the cache immediately, without waiting for the store's change feed.
     package func refresh(_ name: String) {
         if update(name, arrival: clock.unixSeconds) { readers.push(name) }
     }
@@ -83,7 +84,7 @@ package final class LiveAppCache: Sendable {
     private func apps(changedBy news: StoreNews) -> Set<String> {
         switch news {
         case .entries(let entries):
-            // The keys of all four tables begin with the app's name.
+            // The keys of all app tables begin with the app's name, which ends at the first slash or dot.
             Set(entries.map { String($0.key.key.prefix { $0 != "/" && $0 != "." }) })
         case .everything: Set(store.keys(in: Tables.apps)).union(current.versions.keys)
         }
@@ -91,7 +92,8 @@ package final class LiveAppCache: Sendable {
 
     @discardableResult
     private func update(_ name: String, arrival: Int64?) -> Bool {
-        // Read under the lock, so that a slow caller cannot overwrite a newer state.
+        // Read the store while holding the cache's mutex, so that a slow caller cannot overwrite newer records with older
+        // ones.
         let (hasChanged, error) = state.withLock {
             ($0.update(name, from: store.records(of: name), arrival: arrival), $0.undecodable[name])
         }
@@ -105,13 +107,14 @@ package final class LiveAppCache: Sendable {
     }
 }
 
-/// The names of apps that changed. A slow reader gets each name once.
+/// A stream of the names of apps whose desired state changed. Repeated changes to an app between two reads are reported
+/// once.
 package struct AppFeed: AsyncSequence, Sendable {
     let reader: FeedReader<Backlog>
 
     package func makeAsyncIterator() -> Iterator { Iterator(reader: reader) }
 
-    /// Ends when the task is cancelled.
+    /// Iterates over sets of changed app names until the task is cancelled.
     package struct Iterator: AsyncIteratorProtocol {
         let reader: FeedReader<Backlog>
 

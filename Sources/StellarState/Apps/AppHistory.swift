@@ -1,17 +1,18 @@
 package import StellarCore
 package import StellarStore
 
-/// A spec that an app had, with the image digests that it ran.
+/// One entry in an app's history: a deployed spec, with the image digests that it used.
 package struct Revision: StoredValue {
     package var app: App
-    /// See ``DesiredApp/images``.
+    /// The digest of each image tag in ``app``.
     package var images: [String: String]
     /// The latest command that deployed this revision.
     package var command: String
-    /// Why its rollout was rolled back or abandoned; empty if it was not.
+    /// Why the rollout of this revision was rolled back or abandoned; empty if the rollout did not fail.
     package var failure = ""
 
-    /// A plain hash of the services and their images, without replica counts. Show clients ``RevisionIDs`` instead.
+    /// Hashes an app's spec and image digests, ignoring replica counts. For internal use only: the hash covers secrets in
+    /// the environment, so clients get the keyed hash from ``RevisionIDs`` instead.
     package static func id(of app: App, _ images: [String: String]) -> String {
         var app = app.pinned(to: images)
         for index in app.services.indices { app.services[index].replicas = 1 }
@@ -25,7 +26,7 @@ package enum AppHistory {
     package static let limit = 10
 
     package struct Item: Sendable, Hashable {
-        /// The id that clients see.
+        /// The revision id shown to clients, as computed by ``RevisionIDs``.
         package var id: String
         package var revision: Revision
         package var write: AppVersion.Write
@@ -50,7 +51,7 @@ package enum AppHistory {
         guard let next else { return rows.map { Tables.history.delete($0.key) } }
         let key = key(of: next)
         var changes: [StoreChange] = []
-        // Never roll back to a revision that was only partly deployed.
+        // If this command interrupts a rollout, mark the partly deployed revision as failed, so that no rollback picks it.
         if let previous, let rollout = previous.rollout, previous.rollbackReason.isEmpty, Self.key(of: previous) != key
         {
             changes = mark(
@@ -59,14 +60,16 @@ package enum AppHistory {
                 in: store
             )
         }
-        // Scaling does not add a revision. Deploying a failed revision again clears its failure.
+        // Skip the new history entry if this revision is already the newest, as after scaling. If that entry is marked as
+        // failed, write it again to clear the failure.
         guard rows.first?.key != key || rows.first?.value.failure.isEmpty == false else { return changes }
         let revision = Revision(app: next.app, images: next.images, command: next.commandText)
         let expired = rows.filter { $0.key != key }.dropFirst(limit - 1)
         return changes + [Tables.history.put(revision, at: key)] + expired.map { Tables.history.delete($0.key) }
     }
 
-    /// The write that sets ``Revision/failure``, if it differs. `sctl apps rollback` skips failed revisions.
+    /// Returns the store write that sets ``Revision/failure`` in the history entry of `desired`, or no write if nothing
+    /// would change. `sctl apps rollback` skips revisions that are marked as failed.
     package static func mark(_ desired: DesiredApp, failure: String, in store: any StorePort) -> [StoreChange] {
         let key = key(of: desired)
         guard var revision = store.get(key, from: Tables.history),

@@ -12,7 +12,7 @@ package struct AppPlan: Sendable, Hashable {
         package var from: String?
     }
 
-    /// Sorted by replica. For a replica that moves, the removal comes before the creation.
+    /// The plan's steps, sorted by replica. For a replica that moves, the removal comes before the creation.
     package private(set) var steps: [Step]
 
     package init(from old: DesiredApp?, to new: DesiredApp?) {
@@ -27,10 +27,11 @@ package struct AppPlan: Sendable, Hashable {
         }
     }
 
-    /// The nodes involved, sorted by name.
+    /// The nodes that have a step in this plan, sorted by name.
     package var nodes: [String] { Set(steps.map(\.node)).sorted() }
 
-    /// One replica for each image that a node needs for its new containers.
+    /// The images that `node` needs for the containers it creates or replaces. Each image is represented by one replica that
+    /// uses it.
     package func images(on node: String) -> [Slot] {
         var first: [[String]: Slot] = [:]
         for step in steps.reversed() where step.node == node && (step.action == .create || step.action == .replace) {

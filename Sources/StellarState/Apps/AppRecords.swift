@@ -8,34 +8,36 @@ package import StellarStore
 /// | revision | user commands | the later command wins |
 /// | rollout status | the rollout controller | the higher ``RolloutStatusKey/Rank`` wins, then the later write |
 /// | confirmed state | commands that succeed | the later write wins; it replaces a rollback that did not know about it |
-/// | placement | the rescheduler, volume moves | the higher ``PlacementVersion`` wins, for that replica only |
+/// | placement | the rescheduler | the later write wins, for that replica only |
+/// | volume claim | see ``VolumeClaim`` | see ``VolumeCatalog``; a replica runs where its volumes are |
 ///
 /// Entries arrive one by one and in any order. So a revision and a rollout status each contain a complete, valid placement,
 /// and a placement record only amends it.
 package struct AppRecords: Sendable, Hashable {
-    /// Keeps a request within the limits of `RequestCheck`.
-    private static let maximumPlacementsPerCall = 1000
+    /// The most placement records and volume claims to send in one call to another node, so that the request stays within
+    /// the size limits that `RequestCheck` enforces.
+    private static let maximumAmendmentsPerCall = 1000
 
-    /// A tombstone if the app was deleted.
+    /// The store entry with the app's current revision, or a tombstone if the app was deleted.
     package private(set) var revision: StoreEntry
-    /// The winning status of the revision's rollout.
+    /// The rollout status record of this revision with the highest rank and, within that rank, the latest write.
     package private(set) var status: StoreEntry?
-    /// The last state that a user was told had succeeded.
+    /// The app's state after the most recent command that was reported to a user as successful.
     private var confirmed: StoreEntry?
-    /// The winning record of each replica that has one.
-    private var placements: [ContainerID: PlacementRecord] = [:]
+    private var placements: [ContainerID: StoreEntry] = [:]
+    /// The current (not superseded) claims of the app's volumes. Claims remain after the app is deleted.
+    private var claims: [StoreEntry] = []
 
-    private struct PlacementRecord: Sendable, Hashable {
-        var entry: StoreEntry
-        var version: PlacementVersion
-    }
-
-    /// Picks the winners from `others`, and ignores entries that belong to other apps, commands or tables.
+    /// Collects the records that belong to `revision`. If `others` has several versions of a record, the type's merge rules
+    /// pick one. Entries of other apps, commands or tables are ignored.
     ///
     /// - Returns: nil if `revision` is not an entry of the revisions table.
-    package init?(revision: StoreEntry, others: some Sequence<StoreEntry>) {
+    package init?(revision: StoreEntry, others: some Collection<StoreEntry>) {
         guard Tables.apps.key(of: revision) != nil else { return nil }
         self.revision = revision
+        let rows = others.compactMap(Tables.volumeClaims.row).filter { $0.value.volume.app == revision.key.key }
+        let current = Set(VolumeCatalog(rows.map(\.value)).claims)
+        claims = rows.filter { current.contains($0.value) }.map(\.entry).sorted { $0.key < $1.key }
         guard revision.value != nil else { return }
         var best: (rank: RolloutStatusKey.Rank, write: AppVersion.Write)?
         for entry in others where entry.value != nil {
@@ -46,27 +48,25 @@ package struct AppRecords: Sendable, Hashable {
                 status = entry
             } else if Tables.confirmed.key(of: entry) == app {
                 confirmed = entry
-            } else if let key = Tables.placements.key(of: entry), key.replica.app == app {
-                let version = PlacementVersion(generation: key.generation, write: write)
-                guard placements[key.replica].map({ $0.version < version }) ?? true else { continue }
-                placements[key.replica] = PlacementRecord(entry: entry, version: version)
+            } else if let replica = Tables.placements.key(of: entry), replica.app == app {
+                guard placements[replica].map({ AppVersion.Write($0) < write }) ?? true else { continue }
+                placements[replica] = entry
             }
         }
     }
 
     package var app: String { revision.key.key }
 
-    /// The entries to send with a call, with the revision first. Older placement records are left to the store's own replication.
+    /// The store entries to send to another node, with the revision first. Only the newest placement records and volume
+    /// claims are included; older ones reach the node through normal store replication.
     package var entries: [StoreEntry] {
-        let newest = placements.values.sorted { $0.version.write > $1.version.write }.prefix(
-            Self.maximumPlacementsPerCall
-        )
-        return [revision] + [status, confirmed].compactMap { $0 } + newest.map(\.entry)
+        let newest = (claims + placements.values).sorted { AppVersion.Write($0) > AppVersion.Write($1) }
+        return [revision] + [status, confirmed].compactMap { $0 } + newest.prefix(Self.maximumAmendmentsPerCall)
     }
 
     package var version: AppVersion {
-        // The confirmed state can only matter after a rollout status.
-        let amendments = placements.values.map(\.entry) + [confirmed].compactMap { status == nil ? nil : $0 }
+        // The confirmed state is only used to correct a rollback, so it affects the version only if a rollout status exists.
+        let amendments = claims + placements.values + [confirmed].compactMap { status == nil ? nil : $0 }
         return AppVersion(
             command: AppVersion.Write(revision),
             status: status.map { AppVersion.Write($0) },
@@ -74,10 +74,10 @@ package struct AppRecords: Sendable, Hashable {
         )
     }
 
-    /// Whether the rollout's outcome was reported to a user, which makes it final.
+    /// Whether the rollout's outcome was reported to a user. No other rollout status can override a reported outcome.
     package var isReported: Bool { status.flatMap(Tables.rollouts.key)?.rank == .reported }
 
-    /// Merges the records.
+    /// Merges the revision, rollout status, placement records and volume claims into the app's desired state.
     ///
     /// - Returns: nil if the app was deleted.
     /// - Throws: `DecodingError` if a record is malformed, or was written by a newer release.
@@ -88,32 +88,35 @@ package struct AppRecords: Sendable, Hashable {
             throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "invalid record for \(app)"))
         }
         let placed = desired.placed
-        for (id, record) in placements {
-            let seen = desired.placementVersions[id]
-            guard seen.map({ $0 < record.version }) ?? true, let value = record.entry.value else { continue }
-            desired.placementVersions[id] = record.version
+        for (id, entry) in placements {
+            let write = AppVersion.Write(entry)
+            guard desired.placementVersions[id].map({ $0 < write }) ?? true, let value = entry.value else { continue }
+            desired.placementVersions[id] = write
             let placement = try ReplicaPlacement(decoding: value)
-            guard let service = placed.service(of: id), service.isGlobal || desired.assignment[id] != nil else {
-                continue
-            }
-            let followsData = record.version.generation > seen?.generation ?? 0 || placement.move?.reason == .requested
-            guard placement.applies(to: service, followsData: followsData) else { continue }
+            guard let service = placed.service(of: id), service.isGlobal || desired.assignment[id] != nil,
+                placement.applies(to: service)
+            else { continue }
             desired.assignment[id] = placement.node
             desired.moves[id] = placement.move
         }
+        desired.volumes.add(claims.compactMap { Tables.volumeClaims.row($0)?.value })
+        desired.followVolumes()
         desired.moves = desired.moves.filter { desired.assignment[$0.key] != nil }
         desired.countGlobalReplicas()
         return desired
     }
 
-    /// A rollback returns to the revision that its command knew. If another command has succeeded in the meantime, on the other
-    /// side of a network partition for example, the app must return to that command's state instead.
+    /// Replaces the result of an automatic rollback with the app's confirmed state, if the confirmed state is newer.
+    ///
+    /// A rollback returns to the revision that was current when the failed command ran. If another command has succeeded
+    /// since, for example on the other side of a network partition, the rollback must not undo that command.
     private func correctingRollback(_ desired: DesiredApp) throws -> DesiredApp {
         guard status != nil, !desired.rollbackReason.isEmpty, !desired.isRollbackRequested,
             let confirmed, let value = confirmed.value,
             desired.confirmed.map({ $0 < AppVersion.Write(confirmed) }) ?? true
         else { return desired }
         var corrected = try DesiredApp(decoding: value)
+        corrected.volumes.add(desired.volumes.claims)
         corrected.command = desired.command
         corrected.requester = desired.requester
         corrected.rollbackReason = desired.rollbackReason
@@ -123,14 +126,16 @@ package struct AppRecords: Sendable, Hashable {
     }
 }
 
-/// The key of a rollout status: `APP/RANK/STAMP/ORIGIN`. It names the command, so a later command makes the status obsolete.
+/// The store key of a rollout status: `APP/RANK/STAMP/ORIGIN`. `STAMP` and `ORIGIN` identify the command that started the
+/// rollout, so the status no longer applies once the app has a later command.
 package struct RolloutStatusKey: TableKey {
-    /// Each rank has its own key, so that the store's last-writer-wins rule applies only within a rank.
+    /// The priority of a rollout status in a merge; the higher rank wins. The rank is part of the store key, so that the
+    /// store's last-writer-wins rule applies only between statuses of the same rank.
     package enum Rank: Int, Sendable, Comparable {
-        /// Running, paused or rolled back.
+        /// The rollout is running, paused or rolled back, and no user has been told an outcome.
         case provisional
         case succeeded
-        /// Succeeded, paused or rolled back, and the user was told so.
+        /// The rollout succeeded, paused or was rolled back, and a user was told that outcome.
         case reported
 
         package static func < (left: Rank, right: Rank) -> Bool { left.rawValue < right.rawValue }
@@ -147,7 +152,7 @@ package struct RolloutStatusKey: TableKey {
     }
 
     package init?(keyText: String) {
-        // The origin comes last because a node's name may contain a slash.
+        // Split into at most four parts, because the last part is a node name, which may itself contain a slash.
         let parts = keyText.utf8.split(separator: UInt8(ascii: "/"), maxSplits: 3, omittingEmptySubsequences: false)
             .map { String(decoding: $0, as: UTF8.self) }
         guard parts.count == 4, let rank = Int(parts[1]).flatMap(Rank.init), let stamp = UInt64(parts[2]) else {
@@ -163,47 +168,9 @@ package struct RolloutStatusKey: TableKey {
     package var keyText: String { "\(app)/\(rank.rawValue)/\(command.stamp.rawValue)/\(command.origin)" }
 }
 
-/// The key of a placement record: `APP.SERVICE.REPLICA/GENERATION`.
-package struct PlacementKey: TableKey {
-    package var replica: ContainerID
-    /// See ``PlacementVersion/generation``.
-    package var generation: UInt32
-
-    package init(replica: ContainerID, generation: UInt32) {
-        self.replica = replica
-        self.generation = generation
-    }
-
-    package init?(keyText: String) {
-        let parts = keyText.split(separator: "/", omittingEmptySubsequences: false)
-        guard parts.count == 2, let replica = ContainerID(String(parts[0])),
-            let generation = UInt32(parts[1])
-        else { return nil }
-        self.init(replica: replica, generation: generation)
-    }
-
-    package var keyText: String { "\(replica)/\(generation)" }
-}
-
-/// Orders the placement records of one replica.
-package struct PlacementVersion: Sendable, Hashable, Comparable, Codable {
-    /// The number of completed volume moves. A node that missed a move writes a lower generation, and cannot undo the move.
-    package var generation: UInt32
-    package var write: AppVersion.Write
-
-    package init(generation: UInt32, write: AppVersion.Write) {
-        self.generation = generation
-        self.write = write
-    }
-
-    package static func < (left: Self, right: Self) -> Bool {
-        (left.generation, left.write) < (right.generation, right.write)
-    }
-}
-
-/// A placement record: the node of one replica, if it changed outside of a command or rollout.
+/// A placement record, which overrides the node of one replica. The rescheduler and `sctl apps rebalance` write these.
 package struct ReplicaPlacement: StoredValue {
-    /// nil removes a replica of a global service.
+    /// The replica's node. nil removes the replica, which happens only for global services.
     var node: String?
     var move: Move?
     /// A hash of the service's settings when the node was chosen.
@@ -219,14 +186,9 @@ package struct ReplicaPlacement: StoredValue {
         self.command = command
     }
 
-    /// Whether the placement is valid for a service that a concurrent command may have changed.
-    ///
-    /// An automatic decision is dropped if anything changed: the service may now have a volume, for example. The rescheduler
-    /// then decides again. A volume move holds unless the user has pinned the service to another node.
-    fileprivate func applies(to current: Service, followsData: Bool) -> Bool {
-        if followsData, !current.isGlobal { return node != nil && current.node ?? node == node }
-        return service == Self.hash(of: current)
-    }
+    /// Whether the service's settings are unchanged since this placement was chosen. If not, the placement is ignored and
+    /// the rescheduler decides again.
+    fileprivate func applies(to current: Service) -> Bool { service == Self.hash(of: current) }
 
     private static func hash(of service: Service) -> String {
         Revision.id(of: App(name: "", services: [service]), [:])
@@ -239,7 +201,7 @@ extension StorePort {
         guard let revision = entry(app, in: Tables.apps) else { return nil }
         let others =
             entries(in: Tables.rollouts, prefix: app + "/") + entries(in: Tables.placements, prefix: app + ".")
-            + [entry(app, in: Tables.confirmed)].compactMap { $0 }
+            + entries(in: Tables.volumeClaims, prefix: app + ".") + [entry(app, in: Tables.confirmed)].compactMap { $0 }
         return AppRecords(revision: revision, others: others)
     }
 }

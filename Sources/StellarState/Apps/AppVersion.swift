@@ -1,8 +1,8 @@
 package import StellarStore
 
-/// Identifies one state of an app: the store writes that its ``DesiredApp`` was merged from.
+/// Identifies one state of an app by the store writes that its ``DesiredApp`` was merged from.
 ///
-/// Only commands are ordered. Two versions with the same command are either equal or different.
+/// Only ``command`` can be ordered. For two versions with the same command, there is no way to tell which is newer.
 package struct AppVersion: Sendable, Hashable {
     /// One write to the replicated store. Writes are ordered the same way on every node.
     package struct Write: Sendable, Hashable, Comparable, Codable {
@@ -17,7 +17,7 @@ package struct AppVersion: Sendable, Hashable {
 
         package init(_ entry: StoreEntry) { self.init(stamp: entry.stamp, origin: entry.origin) }
 
-        /// Seconds since 1970.
+        /// The time of the write, in seconds since 1970.
         package var time: Int64 { Int64(stamp.milliseconds / 1000) }
 
         package static func < (left: Write, right: Write) -> Bool {
@@ -25,11 +25,11 @@ package struct AppVersion: Sendable, Hashable {
         }
     }
 
-    /// The latest user command.
+    /// The store write of the app's latest user command.
     package var command: Write
-    /// The rollout status that won the merge; nil if the command has none.
+    /// The store write of the app's current rollout status; nil if the latest command has no rollout status.
     package var status: Write?
-    /// A checksum of the stamps of the placement records and the confirmed state.
+    /// A checksum of the stamps of the placement records, the volume claims and the confirmed state.
     package var placements: UInt64
 
     package init(command: Write, status: Write?, placements: UInt64) {

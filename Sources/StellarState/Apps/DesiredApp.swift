@@ -3,35 +3,42 @@ package import StellarCore
 /// The desired state of one app: its spec, the node of each replica, and its rollout. It is merged from ``AppRecords``.
 package struct DesiredApp: StoredValue {
     package var app: App
-    /// The node of each replica. A replica that was deleted on its own is missing here.
+    /// The node of each replica. A replica that the user deleted individually has no entry.
     package var assignment: Assignment
-    /// Seconds since 1970.
+    /// When the app was created, in seconds since 1970.
     package var createdAt: Int64
     /// The latest command, for display only: `create`, `scale demo.web to 3`.
     package var command = ""
-    /// The user who gave that command; see ``Requester/name``.
+    /// The user who issued the latest command; see ``Requester/name``.
     package var requester = ""
-    /// Whether ``app`` was deployed without the role admin. If so, it cannot use volumes that are marked for admins.
+    /// Whether ``app`` was deployed by a user without the admin role. If so, the app cannot use volumes marked as
+    /// admin-only.
     package var isRestricted = false
     /// The digest of each image tag in ``app``, so that all nodes run the same image.
     package var images: [String: String]
-    /// The pinned images that declare volumes. Their replicas are replaced in place, to keep the data.
-    package var imagesWithVolumes: Set<String> = []
+    /// The paths that each pinned image declares as volumes. An image is missing here until a node has pulled it.
+    package var imageVolumes: [String: [String]] = [:]
+    /// The claims of the app's volumes, including volumes that no service mounts any more.
+    package var volumes = VolumeCatalog()
     /// The replica count that each stopped service had before `sctl apps stop`.
     package var stopped: [String: Int] = [:]
-    /// The services whose count was set with `sctl apps scale`. An app file without a count keeps it.
+    /// The services whose replica count was set with `sctl apps scale`. Deploying an app file that omits `replicas` keeps
+    /// that count.
     package var scaled: Set<String> = []
     /// The replicas that are moving to another node.
     package var moves: [ContainerID: Move] = [:]
-    /// The latest placement record of each replica that this state takes into account.
-    package var placementVersions: [ContainerID: PlacementVersion] = [:]
-    /// Set during a rolling update to ``app``.
+    /// For each replica, the latest placement record already included in this state. The merge ignores that record and older
+    /// ones.
+    package var placementVersions: [ContainerID: AppVersion.Write] = [:]
+    /// The progress of the rolling update to ``app``; nil if no update is in progress.
     package var rollout: Rollout?
-    /// Why ``app`` is the previous revision instead of the one that was deployed last; empty if there was no rollback.
+    /// Why the latest deploy was rolled back, in which case ``app`` is the previous revision; empty if there was no
+    /// rollback.
     package var rollbackReason = ""
     /// Whether the latest command was `sctl apps rollout undo`, for which a rollback counts as success.
     package var isRollbackRequested = false
-    /// The app's latest confirmed state when the command ran; see ``AppRecords``.
+    /// The app's latest confirmed-state record at the time of the latest command. If ``AppRecords`` finds a newer one, a
+    /// rollback returns to that state instead.
     package var confirmed: AppVersion.Write?
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
@@ -44,7 +51,7 @@ package struct DesiredApp: StoredValue {
     /// The latest command and its user: `create by alice`.
     package var commandText: String { requester.isEmpty ? command : "\(command) by \(requester)" }
 
-    /// Whether no rollout is left, and the app has the revision that the latest command asked for.
+    /// Whether the latest command has fully taken effect: no rollout is in progress, and there was no unrequested rollback.
     package var hasSucceeded: Bool { rollout == nil && (rollbackReason.isEmpty || isRollbackRequested) }
 
     /// ``app`` with a digest in each image name.
@@ -78,10 +85,12 @@ package struct DesiredApp: StoredValue {
         stopped[service] ?? app.service(named: service)?.replicas
     }
 
-    /// Adds digests. Existing ones are kept, because other services may be running them.
+    /// Adds image digests by image name. An image that already has a digest keeps it, because other services may be running
+    /// it.
     package mutating func addImages(_ digests: [String: String]) { images.merge(digests) { known, _ in known } }
 
-    /// Sets a replica count in every spec, so that a rollback keeps it.
+    /// Sets a service's replica count in the current spec and in the rollout's old revisions, so that a rollback keeps the
+    /// count.
     package mutating func setReplicas(of service: String, to replicas: Int) {
         app.setReplicas(of: service, to: replicas)
         for index in (rollout?.former ?? []).indices {

@@ -5,36 +5,34 @@ package import StellarCore
 /// Normally both nodes run the replica until the move ends, so that one container is always serving.
 package struct Move: Sendable, Hashable, Codable {
     package enum Reason: String, Sendable, Hashable, Codable {
-        /// The old node failed. If it returns while both nodes run the replica, it gets the replica back.
+        /// The old node failed. If that node recovers while ``Move/runsOn`` is `both`, the replica moves back to it.
         case lost
         /// The old node is being drained.
         case drained
         /// `sctl apps rebalance` chose a less loaded node.
         case rebalanced
-        /// `sctl volumes move` is copying the replica's volumes.
-        case requested
     }
 
-    /// Which of the two nodes run the replica.
+    /// Whether the old node, the new (target) node or both should currently run the moving replica.
     package enum Nodes: String, Sendable, Hashable, Codable {
         case both
-        /// The old container must be gone before the new one starts.
+        /// Neither node runs the replica yet, because the old container must be removed before the new one starts.
         case neither
         case target
     }
 
     package var from: String
     package var reason: Reason
-    /// Seconds since 1970.
+    /// When the move started, in seconds since 1970.
     package var since: Int64
     package var runsOn: Nodes
-    /// The node that started the move. A volume move is undone if that node fails.
+    /// The node that started the move.
     package var driver = ""
     /// When the failed node was last seen, in seconds since 1970.
     package var failedSince: Int64?
     /// The app's revision (``Revision/id(of:_:)``) when the rescheduler started the move.
     package var base = ""
-    /// Earlier targets that could not start the replica.
+    /// The nodes that were already tried as the target of this move and could not run the replica.
     package var tried: Set<String> = []
 
     package init(from: String, reason: Reason, since: Int64, runsOn: Nodes = .both) {
@@ -44,7 +42,8 @@ package struct Move: Sendable, Hashable, Codable {
         self.runsOn = runsOn
     }
 
-    /// Whether the move is kept only to explain the placement. A new move may replace it.
+    /// Whether the move has finished and is kept only so that `sctl why` can explain the placement. A new move may replace
+    /// it.
     package var isOver: Bool { reason == .lost && runsOn == .target }
 }
 
@@ -57,15 +56,12 @@ extension DesiredApp {
         return (own + moves.filter { runs($0.key, at: node, $0.value) }.keys).sorted()
     }
 
-    /// Whether a moving replica keeps running on its old node.
+    /// Whether `node` is the old node of the moving replica `id` and should keep running the replica during the move.
     private func runs(_ id: ContainerID, at node: String, _ move: Move) -> Bool {
         move.from == node && move.runsOn == .both && assignment[id].map { $0 != node } ?? false
     }
 
     package var movesUnderWay: [ContainerID: Move] { moves.filter { !$0.value.isOver } }
-
-    /// Whether a replica is stopped while its volumes are copied to another node.
-    package func isMovingVolumes(of id: ContainerID) -> Bool { moves[id]?.reason == .requested }
 
     /// The nodes that run replicas of a service.
     package func nodes(of service: String) -> Set<String> {
@@ -75,14 +71,14 @@ extension DesiredApp {
 }
 
 extension Service {
-    /// The duration of the lease on a replica with `"availability": "once"`.
+    /// How long a node's lease lasts. A node needs the lease to run a replica with `"availability": "once"`.
     package var leaseTerm: Duration { max(lostAfter > .zero ? lostAfter : Self.defaultLostAfter, .seconds(10)) }
 
     /// Why the rescheduler must not move this service's replicas; nil if it may.
     package var reasonToStay: String? {
         if isGlobal { return "it is one for each node" }
         if let node { return "its app file says that it runs on \(node)" }
-        if !volumes.isEmpty { return "its volumes are on its node (see: sctl volumes move --help)" }
+        if !volumes.isEmpty { return "its volumes are on its node" }
         return writableFolders.isEmpty ? nil : "its data is in folders of its node"
     }
 }

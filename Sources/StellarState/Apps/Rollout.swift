@@ -4,14 +4,14 @@ package import StellarCore
 package struct Rollout: Sendable, Hashable, Codable {
     package enum State: String, Sendable, Hashable, Codable {
         case running
-        /// Waiting for `sctl apps rollout resume` or `undo`.
+        /// The rollout is waiting for the user to run `sctl apps rollout resume` or `sctl apps rollout undo`.
         case paused
     }
 
     /// An older revision, and the replicas that still run it.
     package struct OldRevision: Sendable, Hashable, Codable {
         package var app: App
-        /// See ``DesiredApp/images``.
+        /// The digest of each image tag in ``app``.
         package var images: [String: String]
         package var slots: Set<ContainerID>
 
@@ -22,7 +22,7 @@ package struct Rollout: Sendable, Hashable, Codable {
         }
     }
 
-    /// Never empty. The first is the target of a rollback, even if no replica runs it any more.
+    /// The revisions being replaced; never empty. A rollback returns to the first one, even if no replica runs it any more.
     package var former: [OldRevision]
     package var state = State.running
     /// Why the rollout is paused; empty if the user paused it.
@@ -53,7 +53,7 @@ package struct Rollout: Sendable, Hashable, Codable {
         former.contains { $0.slots.contains { $0.service == service } }
     }
 
-    /// Records that these replicas were updated or removed.
+    /// Removes replicas from the old revisions, because the rollout has updated or deleted them.
     package mutating func release(_ slots: some Sequence<ContainerID>) {
         for index in former.indices { former[index].slots.subtract(slots) }
     }

@@ -4,21 +4,23 @@ package import StellarStore
 /// Receives the progress of a command, one replica at a time.
 package typealias ProgressHandler = @Sendable (SlotProgress) -> Void
 
-/// The calls that the orchestrator makes to the agent of a node. Every call is idempotent.
+/// The calls that the orchestrator makes to the agent of a node. They are idempotent unless noted otherwise.
 ///
 /// A call throws ``NodeUnreachable`` if the node does not respond. Failures of single replicas are part of the result.
 package protocol AppNode: Sendable {
     /// Whether the node answers a small request quickly.
     func responds() async -> Bool
-    /// The node's records of an app; nil if they have version `known`, are older, or the node is slow to answer.
+    /// Fetches the node's records of an app. Returns nil if the records are not newer than version `known`, or if the node
+    /// does not answer in time.
     func records(of app: String, newerThan known: AppVersion?) async -> AppRecords?
-    /// The digest that the node would run for an image name.
+    /// Resolves an image name to the digest that the node would run. `policy` decides whether the node asks the registry.
     func resolve(_ image: String, _ policy: PullPolicy?) async throws -> ResolvedImage
-    /// Pulls the images of these replicas.
+    /// Pulls the image of each replica in `images` onto the node, and reports the pulls to `progress`.
     func prepare(_ images: [Slot], _ progress: @escaping ProgressHandler) async throws -> AppOutcome
-    /// Stores the records, and returns when the node's replicas of the app match them or have failed.
+    /// Stores an app's records on the node, and returns once each of the app's replicas there is in its desired state or has
+    /// failed.
     ///
-    /// - Parameter occasion: `requested` also starts replicas that have exited or are backing off.
+    /// - Parameter occasion: `requested` also starts replicas that have exited or are waiting for their restart delay.
     func apply(
         _ records: AppRecords,
         _ occasion: Occasion,
@@ -26,19 +28,33 @@ package protocol AppNode: Sendable {
     ) async throws -> AppOutcome
     /// Restarts the processes of these replicas.
     func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome
+    /// Performs a volume operation, such as a copy or move, on the node. This call is not idempotent, and can take hours.
+    ///
+    /// - Returns: the app's volume claims and the statuses that changed, for the caller's store.
+    /// - Throws: the node's own error if it refuses or fails.
+    func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry]
+}
+
+/// Finds the other nodes and their agents.
+package protocol NodeDirectory: Sendable {
+    /// All nodes in the gossip member list, with this node first.
+    func nodes() async -> [NodeView]
+    /// A client for another node's agent.
+    func agent(of node: NodeView) -> any AppNode
 }
 
 /// The agent in the same process as the orchestrator.
 package protocol LocalAppNode: AppNode {
     /// Waits briefly for the other nodes' records if the daemon has just started.
     func waitForInitialSync() async
-    /// Finishes crash recovery.
+    /// Finishes the container operations that a daemon crash interrupted.
     ///
     /// - Throws: if containerd is unavailable.
     func recover() async throws
     /// Throws if this node's subnet has no addresses left for these replicas.
     func checkAddresses(for slots: [Slot]) async throws
-    /// Runs `body` while the agent does not reconcile the app in the background, so that a command sees every step and failure.
+    /// Runs `body` with the agent's background reconciliation of `app` suspended. The command in `body` then triggers every
+    /// replica change itself, and can report all progress and failures to the user.
     func holding<Result: Sendable>(_ app: String, _ body: @Sendable () async throws -> Result) async rethrows -> Result
     /// Replaces the container of a replica with a new one.
     func replaceContainer(_ id: ContainerID) async throws
@@ -48,9 +64,10 @@ package protocol LocalAppNode: AppNode {
 package enum Occasion: Int, Sendable, Hashable, Comparable {
     /// The desired state changed, or a periodic check ran. Replicas that have exited or are backing off stay as they are.
     case noticed
-    /// The restart delay is over.
+    /// The replica's restart delay has expired.
     case due
-    /// A user asked for it. Replicas that have exited or are backing off start at once.
+    /// A user ran a command such as a deploy. Replicas that have exited or are waiting for their restart delay start
+    /// immediately.
     case requested
 
     package static func < (left: Occasion, right: Occasion) -> Bool { left.rawValue < right.rawValue }
@@ -58,7 +75,7 @@ package enum Occasion: Int, Sendable, Hashable, Comparable {
 
 /// The digest that an image name resolves to.
 package struct ResolvedImage: Sendable, Hashable {
-    /// `sha256:…`
+    /// The image's content digest, in the form `sha256:…`.
     package var digest: String
     /// Tells the user why the digest did not come from the registry.
     package var note: String?
@@ -73,12 +90,13 @@ package struct ResolvedImage: Sendable, Hashable {
 package struct AppOutcome: Sendable, Hashable {
     /// The replicas that could not be started or removed.
     package var failures: [SlotFailure]
-    /// Set if the node has a later command than the one it was asked to apply.
+    /// The store write of a newer command for the app, if the node has one that supersedes the command it was asked to
+    /// apply.
     package var superseded: AppVersion.Write?
     /// The node's latest status records for the app's replicas.
     package var statuses: [StoreEntry]
-    /// The pulled images that declare volumes.
-    package var imagesWithVolumes: Set<String> = []
+    /// The paths that each pulled image declares as volumes.
+    package var imageVolumes: [String: [String]] = [:]
 
     package init(failures: [SlotFailure] = [], statuses: [StoreEntry] = []) {
         self.failures = failures

@@ -2,12 +2,13 @@ package import StellarGossip
 
 /// Cluster membership through gossip. The daemon implements it in `NodeGossip`.
 package protocol GossipPort: Sendable {
-    /// All known nodes, including this one. Dead nodes are listed until they are forgotten, and nodes that left for a
+    /// All known nodes, including this one. A dead node is listed until it is forgotten. A node that left is listed for one
     /// day.
     func members() async -> [ClusterMember]
     /// Yields whenever a node joins, leaves, fails or changes its metadata. It does not yield when a node becomes suspect.
     func changes() -> any AsyncSequence & Sendable
-    /// Configured and remembered peers.
+    /// The addresses through which this node joins the cluster: those in its configuration, and those of previously known
+    /// nodes.
     func peers() async -> [JoinAddress]
     /// The round-trip time of this node's pings, by node name.
     func roundTrips() async -> [String: Duration]
@@ -15,13 +16,14 @@ package protocol GossipPort: Sendable {
     ///
     /// - Throws: ``ClusterError``: NotFound for an unknown node, FailedPrecondition for a live one.
     func forget(_ name: String) async throws
-    /// Probes a node immediately, because it may have failed.
+    /// Pings the node `name` immediately instead of waiting for its turn. Call this when there is a sign that the node has
+    /// failed.
     func doubt(_ name: String) async
     /// Announces that this node is leaving, and stops gossiping.
     func leave() async
     /// Current gossip problems, one line each.
     func problems() async -> [String]
-    /// Changes the gossip encryption keys with immediate effect.
+    /// Adds, activates or removes a gossip encryption key on this node, with immediate effect.
     func change(_ change: KeyChange, _ key: GossipKey) async throws
 }
 
@@ -43,7 +45,7 @@ package struct ClusterMember: Sendable, Hashable {
     package var name: String
     /// The node's gossip address, as `host:port`.
     package var address: String
-    /// See ``NodeAnnouncement``.
+    /// The node's gossip metadata: an encoded ``NodeAnnouncement``.
     package var metadata: [UInt8] = []
     package var state = State.alive
     /// How long ago the node was last known to be alive.
@@ -78,14 +80,14 @@ package struct JoinAddress: Sendable, Hashable {
     package var isDeclared = false
     /// The name of the node at this address, if known.
     package var node: String?
-    /// A live node has this address, so there is no need to join it again.
+    /// Whether a live cluster member has this address, in which case no further join attempt is needed.
     package var isReached = false
     package var failures = 0
     package var lastError: String?
     /// How long ago the last successful join was.
     package var lastSuccess: Duration?
     package var lastTry: Duration?
-    /// The time until the next attempt.
+    /// The time until the next attempt to join through this address.
     package var nextTry: Duration?
 
     package init(

@@ -8,7 +8,8 @@ package struct NodeAnnouncement: Sendable, Hashable {
     /// The API address as `host:port`; empty for a member without an API, such as a Serf agent.
     package var address: String
     package var labels: Labels
-    /// The node cannot run containers, and its disk is too full to report that in the store.
+    /// Whether the node cannot run containers and its disk is too full to record that in the store, so gossip must announce
+    /// it.
     package var isUnfit = false
 
     package init(address: String, labels: Labels = Labels()) {

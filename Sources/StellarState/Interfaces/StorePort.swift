@@ -38,24 +38,24 @@ package protocol StorePort: Sendable {
     /// The changes to a bucket from now on, including deletes and this node's own writes.
     func changes(in bucket: String) -> StoreFeed
 
-    /// Whether this node has received all data from a live node since startup, or is the only live node.
+    /// Whether this node has completed a full sync with a live node since startup, or is the only live node.
     var hasSynced: Bool { get }
 
     /// Whether this node has compared its data with another node's since startup.
     var hasExchanged: Bool { get }
 
-    /// The members of the store that are currently down.
+    /// The names of the nodes that replicate the store and are currently down.
     var absentMembers: [String] { get }
 
-    /// Stops waiting for a node that will not come back.
+    /// Tells the store that the node `name` will not come back, so that the store no longer waits for that node to sync.
     func forget(_ name: String)
 
     /// For each other node, the stamp up to which it has acknowledged this node's writes.
     func seen() -> [String: StoreStamp]
 
-    /// Waits until every live node has this node's writes up to `stamp`, and contacts those that are behind.
+    /// Waits until every live node has received this node's writes up to `stamp`, and contacts the nodes that are behind.
     ///
-    /// - Parameter limit: The timeout, after which each node's current state is returned.
+    /// - Parameter limit: The timeout. When it expires, the result shows which nodes are still behind.
     func waitConverged(_ stamp: StoreStamp, within limit: Duration) async -> [StoreConvergence]
 }
 

@@ -1,9 +1,9 @@
 package import StellarCore
 
-/// The unix socket through which an app's containers call the API.
+/// The Unix socket through which an app's containers call the Stellar API.
 ///
-/// Its path determines the app and the role. Only that app's containers mount its directory, so no token or firewall
-/// rule is needed.
+/// The socket's path identifies the app and its role. Only that app's containers mount the socket's directory, so no token
+/// or firewall rule is needed.
 package struct AppSocket: Sendable, Hashable {
     package var app: String
     package var role: Service.APIRole
@@ -20,8 +20,8 @@ package struct AppSocket: Sendable, Hashable {
     /// The directory that contains the socket directories of all apps.
     package static func parent(in stateDirectory: String) -> String { "\(stateDirectory)/\(parentName)" }
 
-    /// Containers mount this directory instead of the socket itself, because the daemon recreates the socket at each
-    /// start.
+    /// The host directory that contains the socket. Containers mount the directory instead of the socket itself, because the
+    /// daemon recreates the socket at each start.
     package func folder(in stateDirectory: String) -> String {
         "\(Self.parent(in: stateDirectory))/\(app).\(role.rawValue)"
     }
@@ -30,13 +30,13 @@ package struct AppSocket: Sendable, Hashable {
 }
 
 extension AppSocket {
-    /// Returns nil if the replica's service has no API access.
+    /// The API socket for a replica; nil if the replica's service has no API access.
     package init?(_ slot: Slot) {
         guard let role = slot.service.api else { return nil }
         self.init(app: slot.id.app, role: role)
     }
 
-    /// Returns nil if the path is not that of an app socket.
+    /// Parses the app and role from a socket's path; nil if the path is not an app socket path.
     package init?(path: String) {
         let folders = path.pathParts.dropLast().suffix(2)
         guard folders.first == Self.parentName, let words = folders.last?.split(separator: "."), words.count == 2,

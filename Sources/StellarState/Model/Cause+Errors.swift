@@ -3,7 +3,8 @@ import StellarNet
 import StellarStorage
 import StellarStore
 
-/// An error type from a module that this one does not import. The daemon adds the conformances.
+/// An error that can convert itself to a ``Cause``. The daemon conforms error types from modules that StellarState does not
+/// import, so that `Cause(of:)` can handle them.
 package protocol CauseConvertible: Error {
     var asCause: Cause { get }
 }

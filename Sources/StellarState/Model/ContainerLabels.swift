@@ -4,14 +4,16 @@ package import StellarCore
 package enum ContainerLabels {
     package static let application = "stellar.io/application"
     package static let network = "stellar.io/network"
-    /// The role that a client needs to enter the container: `deploy` or `admin`. It never changes after creation.
+    /// The label for the role that a client needs to run commands in the container: `deploy` or `admin`. Its value is fixed
+    /// when the container is created.
     package static let role = "stellar.io/role"
     package static let restart = "stellar.io/restart"
     /// The label that enables containerd's restart monitor, which would conflict with the agent's own restarts and
     /// backoff. It is never set in containerd, and only shown to clients for compatibility with the original Stellar.
     static let restartStatus = "containerd.io/restart.status"
 
-    /// The labels stored in containerd. Stellar's labels override the service's own.
+    /// The labels to store on a service's containers in containerd. Stellar's labels override service labels with the same
+    /// key.
     package static func labels(of service: Service, app: String) -> [String: String] {
         var labels = service.labels.dictionary
         labels[application] = app
@@ -20,7 +22,8 @@ package enum ContainerLabels {
         return labels
     }
 
-    /// The labels shown to clients.
+    /// The container labels that the API reports: the stored labels, plus ``restartStatus`` for services that always
+    /// restart.
     package static func shown(of service: Service, app: String) -> [String: String] {
         var labels = labels(of: service, app: app)
         if service.restart.condition == .always, service.restart.maxRetries == nil { labels[restartStatus] = "running" }

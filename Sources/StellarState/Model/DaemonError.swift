@@ -39,7 +39,7 @@ package enum ErrorCode: Int, Sendable, Hashable {
     case unauthenticated = 16
 }
 
-/// A general-purpose error. ``init(of:)`` converts any other error to it.
+/// A general-purpose error with a status code and a message. ``init(of:)`` converts any other error to a `Cause`.
 package struct Cause: DomainError {
     package var code: ErrorCode
     package var message: String

@@ -24,7 +24,7 @@ package struct HostPort: Sendable, Hashable, CustomStringConvertible {
         }
         if host.first == "[", host.last == "]" {
             host = host.dropFirst().dropLast()
-            // A dual-stack socket reports its IPv4 peers in this form.
+            // A dual-stack socket reports IPv4 peers as `::ffff:1.2.3.4`. Strip the prefix to get the plain IPv4 address.
             if host.hasPrefix("::ffff:"), IPv4Address(String(host.dropFirst(7))) != nil { host = host.dropFirst(7) }
         } else if host.contains(":") {
             return nil
@@ -35,7 +35,7 @@ package struct HostPort: Sendable, Hashable, CustomStringConvertible {
 
     package var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 
-    /// The host is an IPv4 or IPv6 address, not a name.
+    /// Whether the host is an IPv4 or IPv6 address instead of a host name.
     package var isNumeric: Bool { isIPv4 || isIPv6 }
 
     /// Whether the host is 0.0.0.0 or ::, which a server can listen on but clients cannot connect to.

@@ -1,4 +1,5 @@
-/// A node could not do its part of a command. It catches up from the store when it is reachable again.
+/// The error thrown when a call to a node's agent gets no response. The node receives the app's desired state through store
+/// replication once it is reachable again.
 package struct NodeUnreachable: DaemonError, Sendable {
     package var reason: Cause
 

@@ -1,18 +1,21 @@
 package import StellarCore
 
-/// Decides which settings of a service can give control of a node, and therefore need the role admin.
+/// Decides which service settings could give a container control of its node, and therefore require the admin role.
 package struct PrivilegePolicy: Sendable {
-    /// Host directories that the role deploy may mount. Subdirectories are excluded: another app could replace one with a symlink.
+    /// Host directories that users with the deploy role may bind-mount. Their subdirectories are not allowed, because
+    /// another app could replace a subdirectory with a symlink.
     package var allowedMounts: [String] = []
 
     package init(allowedMounts: [String] = []) {
         self.allowedMounts = allowedMounts
     }
 
-    /// Describes the settings of a service that need the admin role. The field table in StellarCore has the rules.
+    /// Describes each setting of `service` that requires the admin role. `Service.privileges` in StellarCore defines the
+    /// rules.
     func privileges(of service: Service) -> [String] { service.privileges(allowedMounts: allowedMounts) }
 
-    /// Whether a container of the service needs the role admin. Endpoints configure the proxy, so they do not count here.
+    /// Whether access to the service's containers requires the admin role. Endpoint settings are ignored, because they
+    /// configure the proxy and not the container.
     package func needsAdmin(containerOf service: Service) -> Bool {
         var service = service
         service.endpoints = []

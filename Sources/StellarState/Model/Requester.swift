@@ -1,22 +1,24 @@
 package import StellarAPI
 package import StellarCore
 
-/// The client that a task acts for, and the checks of its role against apps, containers and volumes.
+/// The identity and role of the client on whose behalf a task runs, with permission checks for apps, containers and volumes.
 ///
-/// Run these checks on the node that acts, against the value that the action uses. A check on an earlier lookup can be raced.
+/// Run each check on the node that performs the action, against the same value that the action uses. A value from an earlier
+/// lookup may have changed in between.
 package struct Requester: Sendable {
-    /// Outside of an API call this is the daemon itself, which may do everything.
+    /// The client on whose behalf the current task runs. Outside of an API call it is the daemon itself, which has all
+    /// permissions.
     @TaskLocal package static var current = Requester()
 
-    /// The gRPC header in which a node passes the requester to another node.
+    /// The gRPC header that carries the original client's name and role when one node forwards a call to another node.
     package static let header = "stellar-requester"
-    /// A name and 16 app patterns, percent-encoded, fit into this.
+    /// The size limit of the ``header`` value, enough for a client name and 16 app name patterns, percent-encoded.
     private static let maximumHeaderBytes = 4096
 
-    /// Empty for root on a node and for the daemon.
+    /// The client's user name; empty for the local root user and for the daemon itself.
     package var name = ""
     package var role = AccessRole.node
-    /// Patterns of the apps that the role is limited to. Empty means all apps.
+    /// Name patterns of the apps that this client may access. Empty means all apps.
     package var apps: [String] = []
     package var policy = PrivilegePolicy()
 
@@ -40,12 +42,13 @@ package struct Requester: Sendable {
         return identity
     }
 
-    /// The value of ``header``; nil if the daemon acts for itself or for root.
+    /// This client's identity, encoded for the ``header`` of a forwarded call; nil for the daemon itself and the local root
+    /// user.
     package var relayed: String? { role == .node ? nil : identity.uri }
 
-    /// Checks that the requester may deploy this app.
+    /// Checks that this client may deploy `app`.
     ///
-    /// - Throws: ``Cause`` that lists the settings that need the role admin.
+    /// - Throws: ``Cause`` if the client is limited to other apps, or if the app has settings that require the admin role.
     package func checkAccess(to app: App) throws(Cause) {
         guard !isAdmin else { return }
         guard identity.covers(app: app.name) else {
@@ -57,9 +60,11 @@ package struct Requester: Sendable {
         if !privileges.isEmpty { try requireAdmin(because: privileges.joined(separator: "; ")) }
     }
 
-    /// Checks that the requester may replace, delete or enter an existing app. During a rollout, every revision counts.
+    /// Checks that this client may replace, delete or run commands in an existing app. During a rollout, the client needs
+    /// access to the old revisions too.
     ///
-    /// - Parameter desired: nil if there is no such app. Its containers and volumes may still exist, so check their marks too.
+    /// - Parameter desired: nil if the app does not exist, which always passes. A deleted app's containers and volumes may
+    ///   remain, so the caller must also check whether those are marked as admin-only.
     package func checkAccess(toExisting desired: DesiredApp?) throws(Cause) {
         for app in desired?.specs ?? [] { try checkAccess(to: app) }
     }
@@ -70,7 +75,8 @@ package struct Requester: Sendable {
 }
 
 extension Requester {
-    /// Parses the value of ``header``.
+    /// Parses the client identity in the ``header`` of a call forwarded by another node; nil if the value is too long or
+    /// malformed.
     package init?(relayed uri: String, policy: PrivilegePolicy) {
         guard uri.utf8.count <= Self.maximumHeaderBytes, let identity = AccessIdentity(uri: uri) else { return nil }
         self.init(name: identity.name, role: identity.role, apps: identity.apps, policy: policy)

@@ -4,6 +4,8 @@ package import StellarCore
 package struct Slot: Sendable, Hashable {
     package var id: ContainerID
     package var service: Service
+    /// For a `sctl run` container: the replica whose volumes it mounts.
+    package var volumeOwner: ContainerID?
 
     package init(id: ContainerID, service: Service) {
         self.id = id
@@ -21,14 +23,14 @@ package struct SlotStatus: Sendable, Hashable {
     package var state: SlotState = .waiting
     package var address: IPv4Address?
     package var pid: UInt32 = 0
-    /// Seconds since 1970.
+    /// When the replica's process started, in seconds since 1970.
     package var startedAt: Int64 = 0
     package var restarts = 0
     /// The id of the process that exited most recently.
     package var endedPID: UInt32 = 0
-    /// The number of restarts since the process last ran stably.
+    /// The number of consecutive restarts. It is reset once the process has run for a while without exiting.
     package var restartsInARow = 0
-    /// The process has exited and will not be restarted.
+    /// Whether the replica's process has exited and will not be restarted.
     package var isOver = false
     /// Explains to the user why the replica is not running.
     package var reason = ""
@@ -129,13 +131,13 @@ package struct PullStep: Sendable, Hashable {
 
 /// The files of one container on the host.
 package struct SlotFiles: Sendable, Hashable {
-    /// Standard output and error.
+    /// The path of the file that receives the container's standard output and standard error.
     package var log: String
     package var hosts: String
     package var hostname: String
     package var resolvConf: String
 
-    /// - Parameter directory: The container's directory.
+    /// Builds the paths of a container's files inside `directory`, the container's own directory on the host.
     package init(directory: String) {
         log = "\(directory)/log"
         hosts = "\(directory)/hosts"

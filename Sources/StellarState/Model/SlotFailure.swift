@@ -8,8 +8,10 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
     package var reason: String
     /// The container's last lines of output, oldest first.
     package var log: [String] = []
-    /// The process did start, so the failure is the app's and not the node's.
+    /// Whether the replica's process started before the failure, which means that the app is at fault and not the node.
     package var hasRun = false
+    /// Whether the replica is only waiting for a volume that is not available, and has no fault of its own.
+    package var isWaiting = false
     /// The process's exit status, if known.
     package var exitStatus: UInt32?
 
@@ -31,7 +33,10 @@ package struct SlotFailure: DaemonError, Sendable, Hashable {
 
     package var message: String { "\(id): \(reason)" }
 
-    /// Combines failures into one error that describes the first by id and lists the others; nil if there are none.
+    /// Combines replica failures into one error, which gives the reason for the lowest replica id and names the other
+    /// replicas. Returns nil if `failures` is empty.
+    ///
+    /// - Parameter withLog: whether to append the first replica's last lines of output.
     package static func error(_ failures: [SlotFailure], withLog: Bool) -> Cause? {
         let sorted = failures.sorted { $0.id < $1.id }
         guard let first = sorted.first else { return nil }

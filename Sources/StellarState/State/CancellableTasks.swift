@@ -3,11 +3,11 @@ import Synchronization
 /// Runs tasks that other code can cancel by key.
 package final class CancellableTasks<Key: Hashable & Sendable>: Sendable {
     private struct Work {
-        /// Cancels the running part; nil between parts.
+        /// Cancels the current call of ``run(_:isEndedAs:_:)`` for this task; nil while no call is running.
         var end: AsyncStream<String?>.Continuation?
-        /// Set once the task is cancelled. The inner value is the reason, if one was given.
+        /// Non-nil once the task has been cancelled. The inner optional is the cancellation reason, if one was given.
         var ended: String??
-        /// Whether the task consists of several parts, grouped by ``during(_:_:)``.
+        /// Whether the task consists of several calls of ``run(_:isEndedAs:_:)``, grouped by ``during(_:_:)``.
         var hasParts = false
     }
 
@@ -15,8 +15,8 @@ package final class CancellableTasks<Key: Hashable & Sendable>: Sendable {
 
     package init() {}
 
-    /// Groups several calls of ``run(_:isEndedAs:_:)``, so that a cancellation during or between them also cancels all
-    /// later ones.
+    /// Treats all calls of ``run(_:isEndedAs:_:)`` for `key` inside `body` as one task. Once that task is cancelled, even
+    /// between two calls, all of the later calls throw.
     package func during<Result: Sendable>(_ key: Key, _ body: () async throws -> Result) async rethrows -> Result {
         all.withLock { $0[key] = Work(hasParts: true) }
         defer { all.withLock { $0[key] = nil } }

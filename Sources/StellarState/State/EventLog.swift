@@ -11,7 +11,7 @@ package final class EventLog: Sendable {
 
     private let write: @Sendable (String) -> Void
 
-    /// - Parameter write: Receives each event as one line.
+    /// Creates a log that passes each event to `write` as one line of text.
     package init(_ write: @escaping @Sendable (String) -> Void) {
         self.write = write
     }

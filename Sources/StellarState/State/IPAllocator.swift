@@ -16,7 +16,7 @@ package actor IPAllocator {
     private var pool: AddressPool? {
         didSet { owners.set(pool?.allocations.map { ($0.id, $0.address) } ?? []) }
     }
-    /// A view of the allocations for synchronous readers.
+    /// A map from allocated address to container, which synchronous code can read without awaiting this actor.
     package nonisolated let owners = AddressOwners()
     /// The addresses loaded from disk, held here until the node has a subnet.
     private var stored: [String: IPv4Address] = [:]
@@ -25,7 +25,7 @@ package actor IPAllocator {
     private var waitForSubnet: (@Sendable () async throws -> Void)?
     private let lock = KeyedLock<Int>()
 
-    /// - Parameter store: Its node owns the addresses.
+    /// Creates an allocator for the local node, whose name it takes from `store`. Allocations are kept in `database`.
     package init(store: any StorePort, database: Database) {
         self.store = store
         self.database = database
@@ -42,7 +42,7 @@ package actor IPAllocator {
         }
     }
 
-    /// - Parameter wait: Called before each allocation. It returns once the node's subnet is usable, or throws.
+    /// Registers `wait`, which is called before each allocation. It must return once the node's subnet is usable, or throw.
     package func beforeAllocating(_ wait: @escaping @Sendable () async throws -> Void) { waitForSubnet = wait }
 
     /// Switches to a subnet, and drops all allocations outside of it.
@@ -112,7 +112,8 @@ package actor IPAllocator {
         return addresses
     }
 
-    /// Allocates from a copy of the pool, and returns it with the addresses and the database rows to add.
+    /// Allocates addresses for `ids` in a copy of the pool, without changing the allocator. Returns the updated copy, each
+    /// container's address, and the database rows to add.
     private func plan(_ ids: [String]) throws -> (AddressPool?, [String: IPv4Address], [(key: String, value: [UInt8])])
     {
         var after = pool
@@ -166,7 +167,7 @@ package actor IPAllocator {
         if after == nil { stored[id] = address } else { pool = after }
     }
 
-    /// The address of a container, or nil.
+    /// The address allocated to container `id`; nil if it has none, or if `node` is not this node.
     package func address(of id: String, node: String) -> IPv4Address? {
         guard node == self.node else { return nil }
         return pool?.address(of: id) ?? stored[id]
@@ -192,7 +193,8 @@ package actor IPAllocator {
         stored[id] = nil
     }
 
-    /// Dots separate the parts of the key, so those in the node name are percent-encoded.
+    /// The database key of a container's address. Dots separate the key's parts, so dots in the node name are
+    /// percent-encoded.
     private func key(_ id: String) -> String {
         "ips.\(node.replacing("%", with: "%25").replacing(".", with: "%2E")).\(id)"
     }

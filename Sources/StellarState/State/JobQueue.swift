@@ -1,12 +1,11 @@
 import Synchronization
 
-/// Runs jobs in the task of the queue's owner instead of the caller's, so that a client disconnect cannot leave a
-/// deploy half done.
+/// Runs jobs in a long-lived task instead of the caller's task, so that a client disconnect cannot cancel a deploy halfway.
 package final class JobQueue: Sendable {
     private struct Job: Sendable {
         var run: @Sendable () async -> Void
-        /// Called instead of `run` if the daemon shuts down first; nil if the job must run anyway because others may
-        /// wait for it.
+        /// Called instead of `run` if the daemon shuts down before the job starts. If nil, the job runs even during
+        /// shutdown, because other jobs may be waiting for its result.
         var drop: (@Sendable () -> Void)?
     }
 
@@ -15,7 +14,7 @@ package final class JobQueue: Sendable {
         /// The number of jobs in progress.
         var running = 0
         var isStopping = false
-        /// Resumed during shutdown when a job is added or finishes.
+        /// The suspended shutdown loop, which is resumed whenever a job is added or finishes.
         var waiting: CheckedContinuation<Void, Never>?
     }
 
@@ -30,7 +29,8 @@ package final class JobQueue: Sendable {
     /// Runs `body` as a job and returns its result. The job continues even if the caller is cancelled.
     package func perform<Result: Sendable>(_ body: @escaping @Sendable () async throws -> Result) async throws -> Result
     {
-        // Jobs do not inherit task-local values, so pass the requester on explicitly.
+        // A job runs in the queue's task and does not inherit task-local values. Capture the calling client's identity
+        // (`Requester.current`) here, so that the job runs with that client's permissions.
         let requester = Requester.current
         return try await withCheckedThrowingContinuation { continuation in
             add(
@@ -50,8 +50,8 @@ package final class JobQueue: Sendable {
         }
     }
 
-    /// Runs `body` as a job without waiting for it. During shutdown it still runs, but already cancelled, so that jobs
-    /// waiting for its result can finish.
+    /// Runs `body` as a job without waiting for the result. During shutdown, `body` still runs, in a cancelled task, so that
+    /// other jobs that wait for it can finish.
     package func submit(_ body: @escaping @Sendable () async -> Void) {
         add(Job(run: body))
     }
@@ -115,7 +115,7 @@ package final class JobQueue: Sendable {
 
     private func add(_ job: Job) {
         let (isOver, waiting) = state.withLock { state -> (Bool, CheckedContinuation<Void, Never>?) in
-            // The queue has shut down, so no running job can be waiting for this one.
+            // The queue has shut down and no running job can be waiting for the new job, so do not enqueue the new job.
             if state.isStopping, state.running == 0 { return (true, nil) }
             state.jobs.append(job)
             defer { state.waiting = nil }

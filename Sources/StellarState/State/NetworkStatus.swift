@@ -2,8 +2,8 @@ package import StellarCore
 package import StellarNet
 import StellarStore
 
-/// How other nodes reach a node's containers. It is kept in the store, so routes stay correct while nodes are down or
-/// restarting.
+/// The overlay network settings that other nodes need to reach a node's containers. They are kept in the store, so that
+/// routes stay correct while nodes are down or restarting.
 package struct NetworkStatus: StoredValue {
     /// The host's IPv4 address.
     package var address: IPv4Address
@@ -36,9 +36,9 @@ package struct NetworkStatus: StoredValue {
         return WireGuardEnd(key: key, port: port)
     }
 
-    /// An error message if `node` has incompatible overlay settings; otherwise nil.
+    /// An error message if `other`, the overlay settings of `node`, are incompatible with these settings; otherwise nil.
     package func mismatch(with other: NetworkStatus, of node: String) -> String? {
-        // WireGuard peers may use different ports.
+        // VXLAN needs the same id and port on both nodes. WireGuard peers (`tunnel != nil`) may listen on different ports.
         let isAlike = networkID == other.networkID && (port == other.port || tunnel != nil)
         guard overlay != other.overlay || !isAlike else { return nil }
         return "node \(node) uses \(other.overlayText), this node uses \(overlayText); "
@@ -54,7 +54,8 @@ package struct NetworkStatus: StoredValue {
 extension StorePort {
     package func network(of node: String) -> NetworkStatus? { get(node, from: Tables.nodeNetwork) }
 
-    /// The subnet claims of all nodes, including claims that lose against an older one.
+    /// The subnet that each node claims for its containers, including claims that conflict with an older claim and are not
+    /// in effect.
     package var subnetClaims: [SubnetClaim] {
         rows(in: Tables.subnets).map { SubnetClaim(node: $0.key, subnet: $0.value, stamp: $0.stamp.rawValue) }
     }

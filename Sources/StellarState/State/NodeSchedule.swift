@@ -29,12 +29,12 @@ package enum ProxyReadiness: String, StoredValue {
 extension NodeCapacity: StoredValue {}
 
 extension StorePort {
-    /// The names of all nodes that have reported their hardware and were not forgotten.
+    /// The names of all nodes that have published their hardware capacity and were not removed with `sctl cluster forget`.
     package var machines: [String] { keys(in: Tables.nodeInfo) }
 
     package func capacity(of node: String) -> NodeCapacity? { get(node, from: Tables.nodeInfo) }
 
-    /// nil if the node is neither cordoned nor draining.
+    /// Whether `node` is cordoned or draining; nil if it is neither.
     package func schedule(of node: String) -> NodeSchedule? { get(node, from: Tables.nodeSchedule) }
 
     package func trouble(of node: String) -> NodeTrouble? { get(node, from: Tables.nodeTrouble) }
@@ -42,7 +42,7 @@ extension StorePort {
     /// Whether an operator ran `sctl cluster forget` for the node.
     package func isForgotten(_ node: String) -> Bool { entry(node, in: Tables.nodeInfo)?.isTombstone ?? false }
 
-    /// Explains why a live node gets no new replicas, such as `ctr-02 is cordoned`; nil if it does get them.
+    /// Explains why a live node is not eligible for new replicas, such as `ctr-02 is cordoned`; nil if the node is eligible.
     package func reasonAgainst(_ node: String) -> String? {
         if let schedule = schedule(of: node) { return "\(node) is \(schedule.rawValue)" }
         return trouble(of: node).map { "\(node) cannot run containers: \($0.reason)" }

@@ -41,25 +41,25 @@ package struct NodeView: Sendable, Hashable {
     /// The node's gossip address, as `host:port`.
     var gossipAddress: String
     package var isSelf: Bool
-    /// See ``NodeAnnouncement/isUnfit``.
+    /// Whether the node announces that it cannot run containers because it cannot write to its disk.
     package var isUnfit = false
 
-    /// Explains why the node is down or could not do its part of a command.
+    /// Explains to the user why the node is down or why a call to it failed; empty if the node is healthy.
     package var reason: String {
         failure ?? (isUnfit && status == .alive ? "it cannot write to its disk" : status.reason)
     }
 
-    /// Whether this is another node that is worth calling.
+    /// Whether the node is a peer (not this node) that has an API address and is alive or suspect in gossip.
     package var isReachable: Bool { !isSelf && !address.isEmpty && (status == .alive || status == .suspect) }
 
-    /// Whether the node is expected to be able to take part in a command.
+    /// Whether commands can be sent to the node: it is either this node or a reachable peer.
     package var isAvailable: Bool { isSelf || isReachable }
 
     /// Whether new replicas may be placed on the node. Suspect nodes are excluded, because they are likely to be
     /// declared dead soon.
     package var takesContainers: Bool { isSelf || (isReachable && status == .alive && !isUnfit) }
 
-    /// Whether the node is still a cluster member, which a node that left is not.
+    /// Whether the node is still a cluster member. This is false only for a peer that has announced leaving.
     package var belongs: Bool { status != .left || isSelf }
 
     /// All nodes: this one first, then the others by name.
@@ -71,7 +71,7 @@ package struct NodeView: Sendable, Hashable {
         return (mine.isEmpty ? [itself(own)] : mine) + views.filter { !$0.isSelf }
     }
 
-    /// This node, regardless of its state in gossip.
+    /// The view of the local node `own`, which is always alive regardless of its state in gossip.
     static func itself(_ own: Node) -> NodeView {
         NodeView(ClusterMember(name: own.id, address: "", isSelf: true), own: own)
     }
@@ -132,14 +132,14 @@ package struct NodeView: Sendable, Hashable {
         return view
     }
 
-    /// A copy that records why the node failed its part of a command, without changing its status.
+    /// A copy of this view with `why` as the error of a failed call to the node. The node's status is unchanged.
     package func without(_ why: String) -> NodeView {
         var view = self
         view.failure = why
         return view
     }
 
-    /// - Parameter now: seconds since 1970.
+    /// Converts this view to its API message. `now` is the current time in seconds since 1970, used to compute `lastSeen`.
     package func message(now: Int64) -> ClusterNode {
         var message = ClusterNode()
         message.id = id

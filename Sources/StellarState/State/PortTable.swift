@@ -9,7 +9,7 @@ package struct PortTable: Sendable {
         package var service: String
         package var port: PublishedPort
         package var mode: PublishedPort.Mode
-        /// The nodes that run a replica.
+        /// The nodes that run a replica of the service.
         package var nodes: Set<String>
         /// The container ports of replicas still on an older revision, by replica number.
         var formerPorts: [Int: UInt16] = [:]
@@ -30,7 +30,8 @@ package struct PortTable: Sendable {
 
     /// The accepted ports, oldest app first.
     package private(set) var entries: [Entry] = []
-    /// Ports that are reserved or belong to an older app. Two apps can claim one port during a network partition.
+    /// Published ports that were rejected because the proxy or an older app (`holder`) has them. Two apps can end up with
+    /// the same port if they are deployed during a network partition.
     package private(set) var refused: [(entry: Entry, holder: String)] = []
 
     package init(_ apps: some Collection<DesiredApp>) {
@@ -84,7 +85,7 @@ package struct PortTable: Sendable {
     }
 }
 
-// MARK: Before an app is created
+// MARK: Port conflict checks
 
 extension PortTable {
     /// The host-mode ports in use on each node, so that placement can avoid conflicts.
@@ -116,7 +117,8 @@ extension PortTable {
                 return "port \(entry.port) of \(entry.service): the ports \(reserved.lowerBound) to "
                     + "\(reserved.upperBound) are the proxy's; use another one"
             }
-            // The app is not placed yet, so only mesh-mode ports can collide.
+            // The app's replicas have no nodes yet, so this finds only conflicts that involve a mesh-mode port, which is
+            // open on every node.
             for other in others where entry.collides(with: other) {
                 return "port \(entry.port) of \(entry.service) is published by \(other.service); use another one"
             }

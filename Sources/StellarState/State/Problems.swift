@@ -2,7 +2,7 @@ import Synchronization
 
 /// Collects this node's current problems from the subsystems that register with it.
 package final class Problems: Sendable {
-    /// The scope of a problem.
+    /// Whether a problem affects the node's containers or only the node itself.
     package enum Area: Sendable, Hashable {
         /// Problems that affect containers. They are shown as warnings to users who deploy an app.
         case containers
@@ -15,7 +15,7 @@ package final class Problems: Sendable {
 
     package init() {}
 
-    /// - Parameter source: Returns the subsystem's current problems, one line each.
+    /// Registers a subsystem's `source`, which returns the subsystem's current problems in `area`, one line each.
     package func register(_ area: Area, _ source: @escaping Source) {
         sources.withLock { $0.append((area, source)) }
     }

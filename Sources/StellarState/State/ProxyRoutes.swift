@@ -5,9 +5,9 @@ package import StellarNet
 package struct ProxyRoutes: Sendable, Hashable {
     /// The host name and path prefix that a route matches.
     package struct Place: Sendable, Hashable, Comparable, CustomStringConvertible {
-        /// In lower case. A wildcard starts with `*.`.
+        /// The host name in lower case. A wildcard starts with `*.`.
         package var host: String
-        /// A prefix such as `/api`; empty matches all paths.
+        /// A URL path prefix such as `/api`; empty matches all paths.
         package var path = ""
 
         var isWildcard: Bool { host.hasPrefix("*.") }
@@ -27,11 +27,11 @@ package struct ProxyRoutes: Sendable, Hashable {
         package var services: [String]
         /// The settings of the route's first endpoint.
         package var options: Endpoint.HTTP
-        /// Empty while no replica is serving.
+        /// The addresses and ports of the replicas that receive the route's requests; empty while no replica is serving.
         package var backends: [ProxyTarget] = []
     }
 
-    /// An endpoint behind a route.
+    /// A service endpoint whose replicas are backends of a route.
     private struct Source: Sendable {
         /// The service, as `app.service`.
         var service: String
@@ -54,6 +54,8 @@ package struct ProxyRoutes: Sendable, Hashable {
     package static func == (left: ProxyRoutes, right: ProxyRoutes) -> Bool { left.routes == right.routes }
     package func hash(into hasher: inout Hasher) { hasher.combine(routes) }
 
+    /// Builds the routing table for `apps`. If two apps use the same host name, the older app gets it.
+    ///
     /// - Parameter replicas: The serving replicas, by `app.service`.
     package init(_ apps: some Collection<DesiredApp>, replicas: [String: [Replica]] = [:]) {
         for desired in apps.sorted(by: DesiredApp.isOlder) {
@@ -113,8 +115,7 @@ package struct ProxyRoutes: Sendable, Hashable {
     /// The app that serves a host name, directly or through a wildcard.
     package func app(serving host: String) -> String? { holders[host] ?? holders["*" + host.drop { $0 != "." }] }
 
-    /// Uses uploaded certificates, including wildcards, instead of ACME for the hosts with `"tls": true` that they
-    /// cover.
+    /// For each host with `"tls": true`, uses an uploaded certificate instead of ACME if one matches, even by a wildcard.
     ///
     /// - Parameter added: The path of the file with the certificate and key, by host.
     package mutating func use(added: [String: String]) {
@@ -124,8 +125,8 @@ package struct ProxyRoutes: Sendable, Hashable {
         }
     }
 
-    /// Finds a host and path whose endpoints have different settings. The proxy could use only one of them, which might
-    /// skip a password.
+    /// Finds a host and path for which two of the app's endpoints have different settings. Such an app must be rejected: the
+    /// proxy can apply only one set of settings, and could thereby drop the other endpoint's password protection.
     package static func placeWithTwoSettings(of app: App) -> Place? {
         var known: [Place: Endpoint.HTTP] = [:]
         for endpoint in app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
@@ -142,7 +143,8 @@ package struct ProxyRoutes: Sendable, Hashable {
     package static func holder(of app: App, among apps: some Collection<DesiredApp>) -> (host: String, app: String)? {
         let others = apps.filter { $0.app.name != app.name }
         var holders = ProxyRoutes(others).holders
-        // Include the revisions that a rollout could roll back to, because the older app would then take the host back.
+        // Also reserve the host names of other apps' old revisions, because a rollback would make those apps use the names
+        // again.
         for form in others.flatMap({ $0.rollout?.former ?? [] }) {
             for endpoint in form.app.services.flatMap(\.endpoints) where endpoint.protocol == .http {
                 guard let host = endpoint.host?.lowercased(), holders[host] == nil else { continue }
@@ -157,11 +159,11 @@ package struct ProxyRoutes: Sendable, Hashable {
     }
 }
 
-// MARK: For the proxy
+// MARK: Caddy configuration
 
 extension ProxyRoutes {
-    /// The routes that must appear in Caddy's configuration, in matching order: all routes of hosts with custom settings, and of hosts
-    /// that a wildcard with custom settings would match otherwise.
+    /// The routes that need their own entry in Caddy's configuration, in matching order. These are all routes of a host that
+    /// has custom settings, or that a wildcard host with custom settings would otherwise match.
     package var listed: [(place: Place, options: Endpoint.HTTP)] {
         let custom = Set(routes.filter { $0.value.options.needsRoute }.keys.map(\.host))
         return routes.filter { place, _ in
@@ -169,7 +171,8 @@ extension ProxyRoutes {
         }.sorted { $0.key < $1.key }.map { ($0.key, $0.value.options) }
     }
 
-    /// Whether Caddy can serve both with the same configuration, without a reload.
+    /// Whether this routing table and `other` need the same Caddy configuration, so that switching between them needs no
+    /// reload.
     package func hasSameSettings(as other: ProxyRoutes) -> Bool {
         certificates == other.certificates && listed.elementsEqual(other.listed) { $0 == $1 }
     }
@@ -202,7 +205,8 @@ extension Endpoint.HTTP {
         return other != Endpoint.HTTP()
     }
 
-    /// Whether the settings can deny a request. Directives count, because they may contain authentication.
+    /// Whether the endpoint's settings can deny a request. Custom Caddy directives count, because they may add
+    /// authentication.
     package var restrictsAccess: Bool { !users.isEmpty || !directives.isEmpty }
 
     /// The request body limit in bytes, parsed from ``limits`` (such as `10MB`).
@@ -210,7 +214,8 @@ extension Endpoint.HTTP {
 }
 
 extension Service {
-    /// The port on which this revision of the service serves an endpoint of a newer revision.
+    /// The port on which this old revision of the service serves the same host and path as `later`, an endpoint of a newer
+    /// revision.
     fileprivate func port(for later: Endpoint) -> UInt16? {
         endpoints.first {
             $0.protocol == .http && $0.host == later.host && $0.http?.path ?? "" == later.http?.path ?? ""

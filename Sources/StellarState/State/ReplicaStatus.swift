@@ -16,12 +16,13 @@ package struct ReplicaStatus: StoredValue {
     package var state: Reported<SlotState>
     package var address: String?
     package var pid: UInt32 = 0
-    /// Seconds since 1970.
+    /// When the replica's process started, in seconds since 1970.
     package var startedAt: Int64 = 0
     package var restarts = 0
-    /// The number of restarts since the process last ran stably; nil means 0. A restarted daemon continues from it.
+    /// The number of consecutive restarts; nil means 0. It is stored so that the count survives a daemon restart.
     package var restartsInARow: Int?
-    /// The id of the process that exited most recently, so that a restarted daemon can recognize it.
+    /// The id of the replica's process that exited most recently, so that a restarted daemon recognizes an exit it has
+    /// already seen.
     package var endedPID: UInt32?
     /// True if the process has exited and will not be restarted; otherwise nil.
     package var isOver: Bool?

@@ -2,12 +2,13 @@ package import StellarGossip
 import StellarStore
 import StellarSystem
 
-/// Makes the revision ids that clients see.
+/// Computes the revision ids that clients see.
 ///
-/// Internally a revision is named by a plain hash of its spec, which includes the environment. A client could use that hash to
-/// test guesses of a password, so it gets an HMAC of it under a key that only nodes and admins can read.
+/// Internally a revision is identified by a plain hash of its spec, which includes environment variables. A client could use
+/// that hash to test guesses of a password. Clients therefore get an HMAC of the hash, under a key that only nodes and
+/// admins can read.
 package struct RevisionIDs {
-    /// nil in an open cluster, which shows the plain hash.
+    /// The HMAC key. It is nil in a cluster without access control, where clients see the plain hash.
     package let key: GossipKey?
 
     package init(_ store: any StorePort) {
@@ -19,7 +20,7 @@ package struct RevisionIDs {
         try await store.write([Tables.revisionKey.put(GossipKey(using: &random).bytes, at: .only)])
     }
 
-    /// Eight hexadecimal digits for the result of ``Revision/id(of:_:)``.
+    /// Converts an internal hash from ``Revision/id(of:_:)`` to the id that clients see: eight hexadecimal digits.
     package func id(for hash: String) -> String {
         guard let code = key?.derived(for: hash).bytes else { return hash }
         return code.prefix(4).map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()

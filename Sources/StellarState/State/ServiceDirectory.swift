@@ -11,12 +11,12 @@ package struct Replica: Sendable, Hashable {
     package var startedAt: Int64 = 0
     /// The process id on the replica's node.
     package var pid: UInt32 = 0
-    /// Whether the replica accepts new requests. If not, its own DNS name resolves to it but its service's name does
-    /// not.
+    /// Whether the replica accepts new requests. If false, the replica keeps its own DNS name but is left out of the
+    /// service's DNS records.
     package var isServing = true
     /// Whether the replica's service has published ports.
     package var isPublished = false
-    /// How long requests in flight may take when the replica stops. Only its own node knows this value.
+    /// How long requests in flight may take to finish when the replica stops. Accurate only for replicas on this node.
     package var drainTimeout = Service.defaultDrainTimeout
     /// The replica number. It is only set in the results of ``ServiceDirectory/serving(_:on:)``.
     package var number = 0
@@ -52,16 +52,17 @@ package final class ServiceDirectory: Sendable {
         var userRecords: [String: [Record]] = [:]
         /// The replicas of every node, including this one.
         var replicas: [String: [ContainerID: Replica]] = [:]
-        /// Nodes that are down. Their replicas are not served.
+        /// Nodes that are down. Their replicas are left out of DNS and receive no requests.
         var unavailable: Set<String> = []
-        /// Replicas that are still served although their node is down.
+        /// Replicas that stay in DNS and keep receiving requests although their node is considered down.
         var kept: Set<Location> = []
-        /// Processes that are shutting down, by node, until their node reports the exit.
+        /// Replica processes that are shutting down, by node. An entry is removed when the node reports that the process has
+        /// exited.
         var ending: [String: [ContainerID: Ending]] = [:]
 
         /// The replicas that take requests, by `app.service`.
         var serving: [String: [Place: Replica]] = [:]
-        /// The services that changed since each reader last asked.
+        /// For each reader, the services whose replicas changed since its last call of ``takeChanges(for:)``.
         var changed: [Reader: Set<String>] = [:]
 
         func counts(_ id: ContainerID, on node: String) -> Bool {
@@ -73,7 +74,7 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// The node is part of the key, because a replica that is moving can run on two nodes.
+    /// Identifies a replica within its service. The node is included because a moving replica can run on two nodes.
     private struct Place: Hashable {
         var number: Int
         var node: String
@@ -85,7 +86,7 @@ package final class ServiceDirectory: Sendable {
         package var node: String
     }
 
-    /// The consumers of ``takeChanges(for:)``.
+    /// The components that call ``takeChanges(for:)``: the HTTP proxy's routes and the published ports.
     package enum Reader {
         case routes, ports
     }
@@ -95,8 +96,8 @@ package final class ServiceDirectory: Sendable {
         var reportLimit: ContinuousClock.Instant
     }
 
-    /// How long to wait for a node to report an announced exit. If no report arrives, for example because this node's
-    /// disk is full, the replica has probably restarted at the same address and is served again.
+    /// How long to wait for a node to report the exit of a replica that is shutting down. If no report arrives, for example
+    /// because this node's disk is full, the replica has probably restarted at the same address and gets requests again.
     package static let reportLimit = Duration.seconds(30)
 
     /// The DNS zone that the nameserver serves.
@@ -123,7 +124,7 @@ package final class ServiceDirectory: Sendable {
         state.withLock { state in
             guard state.replicas[node]?[id] != replica else { return }
             state.replicas[node, default: [:]][id] = replica
-            // A new process clears the previous one's shutdown mark.
+            // If the process that was marked as shutting down has exited or been replaced, clear the mark.
             if let ending = state.ending[node]?[id], ending.pid != replica?.pid { state.ending[node]?[id] = nil }
             guard state.counts(id, on: node) else { return }
             let isEnding = replica.map { state.isEnding($0, id, on: node) } ?? false
@@ -131,7 +132,9 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// Marks a replica's process as shutting down, which removes it from DNS and stops new requests from this node.
+    /// Marks a replica's process as shutting down, which removes the replica from DNS and stops new requests from this node.
+    ///
+    /// - Parameter drain: how long the process may keep running to finish its requests. ``reportLimit`` starts after that.
     package func setEnding(
         _ id: ContainerID,
         on node: String,
@@ -145,7 +148,8 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// Serves replicas again whose exit was not reported within ``reportLimit``.
+    /// Puts replicas back into DNS and routing if they were marked as shutting down but no exit was reported within
+    /// ``reportLimit``.
     package func restoreUnreported(now: ContinuousClock.Instant) {
         state.withLock { state in
             for (node, processes) in state.ending {
@@ -165,7 +169,8 @@ package final class ServiceDirectory: Sendable {
         state.withLock { $0.replicas.values.joined().compactMap { $0.key.app == app ? $0.value.address : nil } }
     }
 
-    /// Replaces all replicas of the other nodes.
+    /// Replaces the known replicas of all other nodes with `others`, which is keyed by node name. This node's replicas are
+    /// kept.
     package func set(others: [String: [ContainerID: Replica]]) {
         let known = state.withLock { $0.replicas.filter { $0.key != store.node } }
         for (node, replicas) in known {
@@ -174,7 +179,7 @@ package final class ServiceDirectory: Sendable {
         for (node, replicas) in others { for (id, replica) in replicas { set(id, on: node, replica) } }
     }
 
-    /// Leaves out the replicas on these nodes, except for `kept`, until the next call.
+    /// Sets the nodes that are down. Their replicas are removed from DNS and routing, except for the replicas in `kept`.
     package func setUnavailable(_ nodes: Set<String>, keeping kept: Set<Location> = []) {
         state.withLock { state in
             let changed = state.unavailable.symmetricDifference(nodes)
@@ -190,7 +195,7 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// The serving replicas on these nodes whose services have no serving replica on any other node.
+    /// The serving replicas on `nodes` that belong to a service with no serving replica outside of `nodes`.
     package func lastReplicas(on nodes: Set<String>) -> [Location] {
         state.withLock { state in
             var found: [Location] = []
@@ -218,7 +223,7 @@ package final class ServiceDirectory: Sendable {
         for listener in listeners.withLock({ $0 }) { listener.yield() }
     }
 
-    /// Signals that replicas have changed. Several changes may be one signal.
+    /// A stream that yields whenever a replica changes. Changes in quick succession may be coalesced into one element.
     package func news() -> AsyncStream<Void> {
         let (stream, continuation) = AsyncStream.makeStream(of: Void.self, bufferingPolicy: .bufferingNewest(1))
         listeners.withLock { $0.append(continuation) }
@@ -239,15 +244,17 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// Sets an app's service names, which exist in DNS even while no replica runs. Pass none for a deleted app.
+    /// Sets the service names of an app, which exist in DNS even while no replica runs. Pass an empty list for a deleted
+    /// app.
     package func setServices(_ names: [String], of app: String) {
         let names = names.map { ContainerID(app: app, service: $0, replica: 0).serviceDNSName }
         zone.change { $0.setServices(names, of: app) }
     }
 
-    // MARK: Records that people make
+    // MARK: User-defined DNS records
 
-    /// Reads the stored records. Returns the names whose stored value cannot be decoded.
+    /// Loads the subnets and the user-defined DNS records from the store. Returns the DNS names whose records cannot be
+    /// decoded.
     @discardableResult
     package func load() -> [String] {
         loadSubnets()
@@ -269,7 +276,7 @@ package final class ServiceDirectory: Sendable {
         await subnets
     }
 
-    /// Tells the zone which addresses can belong to containers. The rest of the cluster's network may be used by real
+    /// Gives the DNS zone the nodes' container subnets. Other addresses in the cluster's network range may belong to real
     /// hosts.
     private func loadSubnets() {
         let subnets = store.subnetClaims.map(\.subnet)
@@ -282,7 +289,8 @@ package final class ServiceDirectory: Sendable {
     @discardableResult
     private func refresh(_ name: String) -> Bool {
         state.withLock { state in
-            // Read inside the lock, so that concurrent calls cannot leave the older value in place.
+            // Read the store while holding the `state` mutex, so that concurrent refreshes cannot overwrite newer records
+            // with older ones.
             let records = store.get(name, from: Tables.dnsRecords)
             state.userRecords[name.lowercased()] = records
             zone.change { _ = $0.set(records ?? [], of: .name(name.lowercased())) }
@@ -318,7 +326,7 @@ package final class ServiceDirectory: Sendable {
 
     // MARK: Lists
 
-    /// All records, sorted by name.
+    /// All DNS records, both user-defined and generated for replicas, sorted by name.
     package func records() -> [Record] {
         state.withLock { state in
             state.userRecords.merging(Self.ofReplicas(state)) { userRecords, _ in userRecords }.sorted {
@@ -327,7 +335,7 @@ package final class ServiceDirectory: Sendable {
         }
     }
 
-    /// The records of this name, ignoring case.
+    /// The DNS records of `name`, ignoring case. User-defined records take precedence over those of replicas.
     package func records(of name: String) -> [Record] {
         let key = name.lowercased()
         return state.withLock { $0.userRecords[key] ?? Self.ofReplicas($0)[key] ?? [] }
@@ -335,7 +343,7 @@ package final class ServiceDirectory: Sendable {
 
     private static func ofReplicas(_ state: State) -> [String: [Record]] {
         var byName: [String: [Record]] = [:]
-        // A replica that is moving can run on two nodes.
+        // Keep the node with each replica, because a moving replica can run on two nodes and has DNS records for both.
         let all = state.replicas.flatMap { node, replicas in
             replicas.filter { state.counts($0.key, on: node) }.map { (id: $0.key, node: node, replica: $0.value) }
         }

@@ -21,7 +21,7 @@ package struct SlotJournal: Sendable {
         }
     }
 
-    /// Records operations as part of an existing transaction.
+    /// Adds journal entries for `operations` inside the transaction that is already open on `connection`.
     package static func begin(_ operations: [ContainerID: SlotOperation], _ connection: Connection) throws {
         for (id, operation) in operations.sorted(by: { $0.key < $1.key }) {
             try Journal(connection).begin(Journal.Entry(subject: id.description, operation: operation.rawValue))
@@ -34,8 +34,8 @@ package struct SlotJournal: Sendable {
 
     package func begin(_ id: ContainerID, _ operation: SlotOperation) async throws { try await begin([id: operation]) }
 
-    /// Removes a replica's entry without a flush. If a crash brings the entry back, the replica is only inspected
-    /// again.
+    /// Removes a replica's journal entry once its operation is complete. The write is not flushed to disk: if a crash
+    /// restores the entry, recovery merely inspects the replica again.
     package func finish(_ id: ContainerID) async throws {
         try await database.write(durability: .lazy) { try Journal($0).finish(id.description) }
     }

@@ -6,7 +6,7 @@ enum SlotRecords {
     static func all(of id: ContainerID, _ replica: Replica, on node: String) -> [Record] {
         let own = records(of: id, replica, on: node)
         guard replica.isServing else { return own }
-        // SRV records still point to the replica's own name.
+        // Publish the A and SRV records under the service's name too. The SRV targets remain the replica's own name.
         let shared = own.filter { $0.type != .txt }.map { record in
             var record = record
             record.name = id.serviceDNSName

@@ -1,6 +1,6 @@
 package import StellarStore
 
-/// Typed reads. They come from this node's copy of the store, in memory.
+/// Typed access to the store's tables. Reads come from this node's in-memory copy of the store.
 extension StorePort {
     /// The value of a record; nil if it is missing or malformed.
     package func get<Key, Value>(_ key: Key, from table: Table<Key, Value>) -> Value? { row(key, in: table)?.value }
@@ -72,7 +72,8 @@ package struct TableFeed: AsyncSequence, Sendable {
         fileprivate var bucket: StoreFeed.Iterator
         fileprivate let layout: TableLayout
 
-        /// Returns nil when the task is cancelled.
+        /// Waits for the next change to the table, skipping other tables in the same bucket. Returns nil when the task is
+        /// cancelled.
         package mutating func next() async -> StoreNews? {
             while let news = await bucket.next() {
                 guard case .entries(let all) = news else { return news }

@@ -11,7 +11,7 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
     package struct Row: Sendable {
         package let key: Key
         package let value: Value
-        /// The stored form, which can be sent to another node.
+        /// The raw store entry that this row was decoded from, which can be sent to another node.
         package let entry: StoreEntry
 
         /// When the record was written. Stamps order all writes in the cluster.
@@ -23,6 +23,8 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
     package let layout: TableLayout
     private let codec: TableCodec<Value>
 
+    /// Declares a table whose records are stored in `bucket` and encoded with `codec`.
+    ///
     /// - Parameters:
     ///   - contents: A noun for error messages, such as "DNS records".
     ///   - prefix: Separates tables that share a bucket.
@@ -42,7 +44,8 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
 
     // MARK: Writing
 
-    /// A change for ``StorePort/write(_:durability:)``, which writes to any number of tables in one transaction.
+    /// Builds the change that stores `value` at `key`. Pass it to ``StorePort/write(_:durability:)``, which can write
+    /// changes to several tables in one transaction.
     ///
     /// - Parameter value: nil deletes the record.
     package func put(_ value: Value?, at key: Key) -> StoreChange {
@@ -68,22 +71,23 @@ package struct Table<Key: TableKey, Value: Sendable>: Sendable {
 
 /// A table's bucket and key prefix, with its ownership and restore policy.
 package struct TableLayout: Sendable {
-    /// Who the records belong to.
+    /// The owner of a table's records, which determines who may write them and when they are deleted.
     enum Owner: Sendable {
-        /// The node named by the first component of the key. `sctl cluster forget` deletes its records.
+        /// Each record belongs to the node named by the first component of its key. `sctl cluster forget` deletes that
+        /// node's records.
         case node
-        /// The cluster. Only the daemon writes these records.
+        /// The records belong to the cluster as a whole, and only the daemon writes them.
         case cluster
-        /// API clients, which may also write the records directly through the Datastore service.
+        /// The records belong to API clients, which may also write them directly through the Datastore service.
         case clients
     }
 
     /// The table's policy for restoring a backup.
     enum Restore: Sendable {
         case never
-        /// Adds the records that are missing, and keeps the existing ones.
+        /// A restore adds the backup's records that the table lacks, and keeps the existing records.
         case addMissing
-        /// Makes the table equal to the backup.
+        /// A restore makes the table equal to the backup, and deletes records that are not in the backup.
         case replace
     }
 

@@ -6,7 +6,7 @@ import SwiftProtobuf
 /// Use `json` unless the Datastore API fixes the format. JSON decoding ignores unknown members.
 struct TableCodec<Value: Sendable>: Sendable {
     let encode: @Sendable (Value) -> [UInt8]
-    /// Returns nil for malformed bytes.
+    /// Decodes a stored value; returns nil if the bytes are malformed.
     let decode: @Sendable ([UInt8]) -> Value?
 }
 
@@ -43,7 +43,7 @@ extension TableCodec where Value: LosslessStringConvertible {
 }
 
 extension TableCodec where Value == [UInt8] {
-    /// For values that are already encoded, such as ciphertext.
+    /// A codec that stores bytes unchanged, for values that are already encoded, such as ciphertext.
     static var bytes: Self { Self(encode: { $0 }, decode: { $0 }) }
 }
 
@@ -53,10 +53,10 @@ package protocol StoredValue: Codable, Sendable, Hashable {}
 extension StoredValue {
     package var encoded: [UInt8] { TableCodec<Self>.json.encode(self) }
 
-    /// - Throws: `DecodingError`.
+    /// Decodes the value from JSON. Throws `DecodingError` if the bytes are malformed.
     package init(decoding bytes: [UInt8]) throws { self = try JSONDecoder().decode(Self.self, from: Data(bytes)) }
 
-    /// Returns nil for malformed bytes.
+    /// Decodes the value from JSON; nil if the bytes are malformed.
     package init?(_ bytes: [UInt8]) {
         guard let value = TableCodec<Self>.json.decode(bytes) else { return nil }
         self = value

@@ -2,7 +2,7 @@ package import StellarCore
 
 /// A type that can be the key of a ``Table``.
 package protocol TableKey: Sendable, Hashable {
-    /// Returns nil if the text is not a valid key.
+    /// Parses a key from its text form in the store; nil if the text is not a valid key.
     init?(keyText: String)
     var keyText: String { get }
     /// The parent of a ``NestedKey``, or the whole of any other key.
@@ -57,7 +57,8 @@ package struct NestedKey<Child: TableKey>: TableKey {
     package var keyText: String { Self.prefix(of: parent) + child.keyText }
     package var firstComponent: String { parent }
 
-    /// The start of all keys with this parent. A node name may contain a slash, so it is percent-encoded.
+    /// The prefix shared by all keys with this parent. Slashes in `parent` are percent-encoded, because node names may
+    /// contain them.
     static func prefix(of parent: String) -> String {
         guard parent.utf8.contains(where: { $0 == UInt8(ascii: "%") || $0 == UInt8(ascii: "/") }) else {
             return parent + "/"

@@ -4,7 +4,8 @@ package import StellarStore
 extension Tables {
     static func layout(of key: StoreKey) -> TableLayout? { all.first { $0.keyText(of: key) != nil } }
 
-    /// Describes a bucket that only the daemon may write; nil if clients may write it.
+    /// If only the daemon may write to `bucket`, describes the bucket's contents for an error message. nil if clients may
+    /// write to it.
     package static func reservedContents(of bucket: String) -> String? {
         if bucket == StoreBucket.store { return "the store's own state" }
         return all.first { $0.bucket == bucket && $0.owner != .clients }?.contents
@@ -30,7 +31,7 @@ extension Tables {
 }
 
 extension StorePort {
-    /// The deletes that remove every record owned by a node.
+    /// The store changes that delete every record owned by `node`, for `sctl cluster forget`.
     package func deletesOfRecords(ownedBy node: String) -> [StoreChange] {
         Tables.all.filter { $0.owner == .node }.flatMap { table in
             entries(table.bucket, prefix: table.prefix)

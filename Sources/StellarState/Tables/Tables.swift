@@ -7,12 +7,14 @@ import StellarStore
 ///
 /// To add one, define its `Codable` value, declare its table here, and list the table in ``all``.
 package enum Tables {
-    /// Datastore writes, restores and `sctl cluster forget` take their rules from this list.
+    /// The layouts of all tables. Client writes through the Datastore API, backup restores and `sctl cluster forget` look up
+    /// each table's owner and restore policy here.
     package static let all: [TableLayout] = [
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout,
         pendingCommands(of: Never.self).layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
-        replicas.layout, volumes.layout,
+        replicas.layout,
+        volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
@@ -20,9 +22,9 @@ package enum Tables {
     ]
 
     // MARK: Apps
-    // `AppRecords` explains how the first four are merged.
+    // `AppRecords` explains how `apps`, `rollouts`, `confirmed` and `placements` are merged into an app's desired state.
 
-    /// The result of each app's latest command, by app.
+    /// Each app's current revision, which is the desired state written by its latest command. Keyed by app name.
     package static let apps = Table<String, DesiredApp>(
         "apps",
         bucket: StoreBucket.apps,
@@ -35,19 +37,18 @@ package enum Tables {
         codec: .json,
         restore: .replace
     )
-    /// The last state of each app that a user was told had succeeded, by app.
+    /// Each app's state after the most recent command that was reported to a user as successful. Keyed by app name.
     package static let confirmed = Table<String, DesiredApp>(
         "confirmed app states",
         bucket: StoreBucket.confirmed,
         codec: .json,
         restore: .replace
     )
-    /// A restore keeps the existing records, so that a replica stays with its volumes if they have moved since the backup.
-    package static let placements = Table<PlacementKey, ReplicaPlacement>(
+    package static let placements = Table<ContainerID, ReplicaPlacement>(
         "replica placements",
         bucket: StoreBucket.placements,
         codec: .json,
-        restore: .addMissing
+        restore: .replace
     )
     /// Recent revisions, by app and ``Revision/id(of:_:)``.
     package static let history = Table<NestedKey<String>, Revision>(
@@ -57,7 +58,8 @@ package enum Tables {
         restore: .replace
     )
 
-    /// The commands that a node is still preparing, by node and app. The orchestrator defines the value.
+    /// The commands that are still pulling images, by node and app. The value type is a parameter because it is defined in
+    /// the orchestrator module.
     package static func pendingCommands<Value: Codable>(of _: Value.Type) -> Table<NestedKey<String>, Value> {
         nodeTable("commands/")
     }
@@ -67,21 +69,36 @@ package enum Tables {
     /// Each node's hardware. A tombstone here means that the node was forgotten.
     package static let nodeInfo: Table<String, NodeCapacity> = nodeTable("info/")
     package static let nodeNetwork: Table<String, NetworkStatus> = nodeTable("network/")
-    /// Present while the node's proxy is running or could be started.
+    /// The state of each node's HTTP proxy. A node has a record only while its proxy is running or could be started.
     package static let nodeProxy: Table<String, ProxyReadiness> = nodeTable("proxy/")
-    /// Present while the node is cordoned or draining. Unlike the other node tables, any node may write it.
+    /// The nodes that are cordoned or draining. Unlike in the other node tables, any node may write another node's record.
     package static let nodeSchedule: Table<String, NodeSchedule> = nodeTable("schedule/")
-    /// Present while the node cannot run containers.
+    /// The reason why a node cannot run containers. Healthy nodes have no record.
     package static let nodeTrouble: Table<String, NodeTrouble> = nodeTable("trouble/")
     package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/")
-    package static let volumes: Table<NestedKey<VolumeID>, VolumeStatus> = nodeTable("volumes/")
 
     private static func nodeTable<Key, Value: Codable>(_ prefix: String) -> Table<Key, Value> {
         Table("node status", bucket: StoreBucket.nodes, prefix: prefix, codec: .json, owner: .node)
     }
 
+    // MARK: Volumes
+
+    /// Which node has the primary of each volume. Claims survive `sctl cluster forget` and a node reinstall, so that the
+    /// cluster can tell when a volume's data is missing.
+    package static let volumeClaims = Table<NestedKey<String>, VolumeClaim>(
+        "volume claims",
+        bucket: StoreBucket.volumes,
+        codec: .json,
+        restore: .addMissing
+    )
+    package static let volumes: Table<NestedKey<VolumeID>, VolumeStatus> = nodeTable("volumes/")
+    package static let volumeTrash: Table<NestedKey<String>, TrashedVolume> = nodeTable("trash/")
+    /// The random id of each node's volume directory; see ``VolumeClaim/disk``.
+    package static let volumeDisks: Table<String, String> = nodeTable("disk/")
+
     // MARK: Network
-    // Clients of the original Stellar read these three through the Datastore service, so their formats are fixed.
+    // The formats of `subnets`, `routes` and `dnsRecords` must not change, because clients of the original Stellar read
+    // these tables through the Datastore service.
 
     /// The subnet that each node claims. Not restored, because a backup may come from a cluster with other nodes.
     package static let subnets = Table<String, IPv4Subnet>(
@@ -131,9 +148,9 @@ package enum Tables {
 
     /// The period in which hosts join without approval, by kind of window.
     package static let admissionWindow: Table<String, AccessWindow> = accessTable("window/", codec: .json)
-    /// By token id.
+    /// The tokens with which new hosts join the cluster, by token id.
     package static let joinTokens: Table<String, AccessToken> = accessTable("token/", codec: .json)
-    /// By `role/name/start of the fingerprint`.
+    /// The issued credentials, keyed by `ROLE/NAME/PREFIX`, where `PREFIX` is the start of the certificate's fingerprint.
     package static let credentials: Table<String, AccessCredential> = accessTable("credential/", codec: .json)
     /// The name of each revoked certificate's owner, by fingerprint.
     package static let revokedCertificates: Table<String, String> = accessTable("revoked/", codec: .json)
@@ -144,14 +161,15 @@ package enum Tables {
     /// The secret key of ``RevisionIDs``.
     static let revisionKey: Table<SingleKey, [UInt8]> = accessTable("revision-key", codec: .bytes)
 
-    /// Access records are never restored, because that would bring back logins that were revoked after the backup.
+    /// Declares a table of access control records. These tables are never restored from a backup, because that would bring
+    /// back credentials that were revoked after the backup was made.
     private static func accessTable<Key, Value>(_ prefix: String, codec: TableCodec<Value>) -> Table<Key, Value> {
         Table("access records", bucket: StoreBucket.access, prefix: prefix, codec: codec)
     }
 }
 
 extension TableCodec where Value == AddedRoute {
-    /// `<CIDR>:<target address>`
+    /// Stores a route as the text `<destination CIDR>:<target address>`.
     fileprivate static var route: Self {
         Self {
             Array("\($0.destination):\($0.target)".utf8)

@@ -7,6 +7,8 @@ package enum StoreBucket {
     package static let rollouts = "stellar.v1.rollouts"
     /// The last state of each app that a user was told had succeeded.
     package static let confirmed = "stellar.v1.confirmed"
+    /// Which node has the primary of each volume.
+    package static let volumes = "stellar.v1.volumes"
     /// The versions that apps have had.
     package static let history = "stellar.v1.history"
     package static let network = "stellar.v1.services.network"

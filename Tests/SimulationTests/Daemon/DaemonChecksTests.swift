@@ -181,9 +181,12 @@ struct DaemonChecksTests {
 
     @Test func aReportedMoveThatIsUndone() async throws {
         let found = try await violations { cluster in
-            let id = ContainerID(app: "shop", service: "web", replica: 0)
-            let other = cluster.shop(on: 0)?.assignment[id] == "n1" ? "n2" : "n1"
-            let move = CommandLedger.Command(app: "shop", kind: .move(id, to: other), node: 0, time: cluster.time)
+            guard var app = cluster.shop(on: 0)?.app else { return }
+            app.services[0].volumes = [Volume(name: "data", destination: "/data", scope: .app)]
+            cluster.give(.create(app), about: "shop", on: 0)
+            cluster.run(for: .seconds(90))
+            let kind = CommandLedger.Command.Kind.move("shop.data", to: "n\((cluster.home + 1) % cluster.count)")
+            let move = CommandLedger.Command(app: "shop", kind: kind, node: 0, time: cluster.time)
             cluster.ledger.end(cluster.ledger.begin(move), .acknowledged(nil), at: cluster.time)
         }
         #expect(found == [.reversed])

@@ -16,7 +16,7 @@ struct DaemonScenarioTests {
             """
             \(scenario)
             \(outcome.violations.map(\.description).joined(separator: "\n"))
-            repeat with: .build/debug/stellar-simulator --seeds \(seed)\(focus == .rollouts ? " --rollouts" : "")
+            repeat with: .build/debug/stellar-simulator --seeds \(seed)\(focus == .everything ? "" : " --\(focus)")
             """
         )
     }
@@ -29,6 +29,24 @@ struct DaemonScenarioTests {
     @Test(arguments: UInt64(1)...4)
     func rolloutsAndHealingKeepTheirPromises(seed: UInt64) async throws {
         try await hold(seed, .rollouts)
+    }
+
+    @Test(arguments: UInt64(1)...6)
+    func volumesKeepTheirData(seed: UInt64) async throws {
+        try await hold(seed, .volumes)
+    }
+
+    @Test(arguments: [
+        (SimulatedVolumes.Defect.skipsFinalPass, CommandLedger.Violation.Rule.staleData), (.doesNotFreeze, .tornCopy),
+        (.createsMissingVolumes, .staleData), (.hidesDivergence, .lostWrite),
+    ])
+    func theVolumeChecksNoticeADefect(defect: SimulatedVolumes.Defect, rule: CommandLedger.Violation.Rule) async throws
+    {
+        for seed in UInt64(1)...20 {
+            let outcome = try await DaemonScenario(seed: seed, focus: .volumes).run(with: defect)
+            if outcome.violations.contains(where: { $0.rule == rule }) { return }
+        }
+        Issue.record("no run found that \(rule.rawValue)")
     }
 
     /// A fault that occurs in no run is not tested by any.

@@ -98,7 +98,7 @@ struct PartitionTests {
             let before = homes()
             cluster.cutOff(2)
             cluster.command(seconds: 20) {
-                _ = try await $0.volumeMover.move(Self.database, to: "n1", report: { _ in }, copy: { _ in })
+                _ = try await $0.volumes.move("shop.db", to: "n1") { _ in }
             }
             let moved = homes()
             cluster.run(for: .seconds(60))

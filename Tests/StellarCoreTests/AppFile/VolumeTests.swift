@@ -29,6 +29,10 @@ struct VolumeTests {
         (#""a:/d""#, #", "mounts": [{"source": "/srv", "destination": "/d"}]"#, "its own destination"),
         (#""a:/d", {"name": "a", "destination": "/e", "subpath": "x"}"#, "", "overlap"),
         (#""a:/d""#, #", "update": {"order": "start_first"}"#, "order"),
+        (#""a:/d""#, #", "replicas": 2"#, #""scope": "replica""#),
+        (#""a:/d""#, #", "mode": "global""#, "its own volume"),
+        (#"{"name": "_d", "destination": "/d"}"#, "", "name"), (#""a:/d""#, #", "standby": {"every": "1s"}"#, "every"),
+        (#""a:/d""#, #", "standby": {"copies": 0}"#, "copies"),
     ])
     func mistakesAreNamed(text: String, more: String, part: String) {
         #expect { try volumes(text, more) } throws: { error in
@@ -45,16 +49,18 @@ struct VolumeTests {
     @Test func idsAreTextsAndBack() throws {
         let replica = ContainerID(app: "shop", service: "db", replica: 3)
         for id in [
-            VolumeID(replica: replica, name: "data"), VolumeID(replica: replica, imageFolder: "/var/lib/my_sql"),
-            VolumeID(replica: replica, imageFolder: "/" + String(repeating: "ä/", count: 200)),
+            VolumeID(app: "shop", name: "data"), VolumeID(replica: replica, name: "data"),
+            Volume(imagePath: "/var/lib/my_sql").id(for: replica),
+            Volume(imagePath: "/" + String(repeating: "ä/", count: 200)).id(for: replica),
         ] {
             #expect(VolumeID(id.description) == id)
             #expect(id.description.utf8.count <= 255)
         }
-        #expect(VolumeID(replica: replica, imageFolder: "/data/").description == "shop.db.3._data")
-        #expect(VolumeID(replica: replica, imageFolder: "/a/b") != VolumeID(replica: replica, imageFolder: "/a_b"))
+        #expect(Volume(imagePath: "/data/").id(for: replica).description == "shop.db.3._data")
+        #expect(Volume(imagePath: "/a/b").id(for: replica) != Volume(imagePath: "/a_b").id(for: replica))
         for text in [
             "shop.db.3", "shop.db.x.data", "shop.db.3.", "shop.db.3.a/b", "shop.db.3._..", "shop.db.3.Data", "",
+            "shop._data", "../x.data", "shop.",
         ] {
             #expect(VolumeID(text) == nil, "\(text)")
         }
@@ -62,29 +68,80 @@ struct VolumeTests {
 
     @Test func aReplicaGoesToItsVolumes() throws {
         var service = Service(name: "db", image: "i", replicas: 2)
-        service.volumes = [Volume(name: "data", destination: "/d")]
+        service.volumes = [Volume(name: "data", destination: "/d", scope: .replica)]
         let ids = (0...1).map { VolumeID(replica: ContainerID(app: "a", service: "db", replica: $0), name: "data") }
         var input = PlacementInput(nodes: [Node(id: "x"), Node(id: "y")], unavailable: [Node(id: "z")])
-        input.homes = [ids[0]: ["z", "y"], ids[1]: ["x"]]
+        input.homes = [ids[0]: "z", ids[1]: "x"]
         let placed = { try Placement.assign(App(name: "a", services: [service]), to: input) }
         #expect(try placed().entries.map(\.node) == ["z", "x"])
-        // Where none of its homes may run it, nothing is begun with an empty one.
-        input.homes[ids[1]] = ["z"]
+        // A file that names another node is refused, unless it did so before the volume moved.
         service.node = "x"
         #expect { try placed() } throws: { error in
-            (error as? PlacementErrors)?.errors.first?.reason == .volumesElsewhere(ids[0].replica)
+            (error as? PlacementErrors)?.errors.first?.reason
+                == .volumesElsewhere(ContainerID(app: "a", service: "db", replica: 0))
         }
-        input.homes = [ids[0]: ["z", "x"]]
-        #expect(try placed().entries.map(\.node) == ["x", "x"])
+        input.before = App(name: "a", services: [service])
+        #expect(try placed().entries.map(\.node) == ["z", "x"])
+    }
+
+    @Test func aStoppedServiceGetsTheReplicaWithTheDataBack() throws {
+        var service = Service(name: "db", image: "i")
+        service.volumes = [Volume(name: "data", destination: "/d", scope: .replica)]
+        var input = PlacementInput(nodes: [Node(id: "x"), Node(id: "y")])
+        input.homes = [VolumeID(replica: ContainerID(app: "a", service: "db", replica: 1), name: "data"): "y"]
+        let placed = try Placement.assign(App(name: "a", services: [service]), to: input)
+        #expect(placed.entries.map { "\($0.slot) \($0.node)" } == ["a.db.1 y"])
+    }
+
+    private func app(_ services: String...) throws -> App {
+        let list = services.enumerated().map { #"{"name": "s\#($0)", "image": "i", \#($1)}"# }
+        return try AppFile.parse(Array(#"{"name": "a", "services": [\#(list.joined(separator: ", "))]}"#.utf8))
+    }
+
+    /// s0 and s1 share nothing, but s2 connects them.
+    @Test func servicesThatShareVolumesRunOnOneNode() throws {
+        var app = try app(
+            #""volumes": ["a:/a"]"#,
+            #""volumes": ["b:/b:ro"], "replicas": 2"#,
+            #""volumes": ["a:/a", "b:/b"]"#
+        )
+        var input = PlacementInput(nodes: ["x", "y", "z"].map { Node(id: $0) })
+        func nodes() throws -> Set<String> { Set(try Placement.assign(app, to: input).entries.map(\.node)) }
+        #expect(try nodes() == ["x"])
+        input.homes = [VolumeID(app: "a", name: "b"): "y"]
+        #expect(try nodes() == ["y"])
+        input.homes = [:]
+        app.services[2].node = "z"
+        #expect(try nodes() == ["z"])
+    }
+
+    @Test(arguments: [
+        (#""volumes": [{"name": "a", "destination": "/a", "subpath": "x"}]"#, "subpath"),
+        (#""volumes": ["a:/a"], "userns": "auto""#, "userns"), (#""volumes": ["a:/a"], "node": "y""#, "node"),
+    ])
+    func servicesThatShareAVolumeMustAgree(second: String, field: String) {
+        #expect { try app(#""volumes": ["a:/a"], "node": "x""#, second) } throws: { "\($0)".contains("\"\(field)\"") }
+    }
+
+    @Test func anImageGetsVolumesForThePathsThatNothingCovers() throws {
+        var app = try app(
+            #""volumes": ["a:/named"], "mounts": [{"type": "tmpfs", "destination": "/tmp"}], "standby": {}"#
+        )
+        app.services[0].setImageVolumes([
+            "/named/below", "/tmp", "/data/", "/data", "/", "/dev/x", "relative", "/a/../b",
+        ])
+        #expect(app.services[0].volumes.map(\.name) == ["a", "_data"])
+        #expect(app.services[0].standby == StandbyPolicy(copies: 1, every: .seconds(300)))
+        #expect(try app.validated() == app)
     }
 
     /// After a delete, replicas of a global service are numbered again.
     @Test func aNodeGetsItsOwnVolumesOfAGlobalServiceBack() throws {
         var service = Service(name: "db", image: "i")
-        (service.isGlobal, service.volumes) = (true, [Volume(name: "data", destination: "/d")])
+        (service.isGlobal, service.volumes) = (true, [Volume(name: "data", destination: "/d", scope: .replica)])
         var input = PlacementInput(nodes: ["x", "y", "z"].map { Node(id: $0) })
         for (number, node) in [(0, "z"), (2, "x")] {
-            input.homes[VolumeID(replica: ContainerID(app: "a", service: "db", replica: number), name: "data")] = [node]
+            input.homes[VolumeID(replica: ContainerID(app: "a", service: "db", replica: number), name: "data")] = node
         }
         let placed = try Placement.assign(App(name: "a", services: [service]), to: input)
         #expect(placed.entries.map { "\($0.slot.replica) \($0.node)" } == ["0 z", "1 y", "2 x"])

@@ -12,7 +12,7 @@ import Testing
 /// The role deploy acts through a node that has not seen what an admin did.
 @Suite(.timeLimit(.minutes(10)))
 struct StaleAccessTests {
-    private let replica = ContainerID(app: "agent", service: "main", replica: 0)
+    private let volume = VolumeID(app: "agent", name: "data")
 
     private func app(privileged: Bool) -> App {
         var service = Service.sample("main")
@@ -45,24 +45,16 @@ struct StaleAccessTests {
     @Test func theNodeOfAMarkedVolumeDoesNotMountItForDeploy() async throws {
         try await FakeNodes.withGossip { nodes in
             let node = try nodes["n1"]
-            try await asDeploy { _ = try await node.apps.create(app(privileged: false)) { _ in } }
+            var app = app(privileged: false)
+            app.services[0].node = "n1"
+            app.services[0].volumes = [Volume(name: volume.name, destination: "/data")]
+            try await asDeploy { _ = try await node.apps.create(app) { _ in } }
             // The mark was not known when the deploy was accepted.
-            let key = Tables.volumes.storeKey(NestedKey("n1", VolumeID(replica: replica, name: "data")))
-            try await node.store.write([StoreChange(key, VolumeStatus(createdAt: 1, needsAdmin: true).encoded)])
-            try await TemporaryDirectory.with { directory in
-                let volumes = HostVolumes(
-                    directory: directory,
-                    node: "n1",
-                    cache: node.reconciler.cache,
-                    policy: PrivilegePolicy(),
-                    containers: { [] },
-                    logger: FakeClusterNode.silent
-                )
-                let refusal = await #expect(throws: Cause.self) { try await volumes.using(replica) {} }
-                #expect(refusal?.code == .permissionDenied)
-                try await node.apps.create(app(privileged: false)) { _ in }
-                try await volumes.using(replica) {}
-            }
+            node.host.disk.volumes[volume]?.status.needsAdmin = true
+            let refusal = await #expect(throws: Cause.self) { try await node.reconciler.volumes.using([volume]) {} }
+            #expect(refusal?.code == .permissionDenied)
+            try await node.apps.create(app) { _ in }
+            try await node.reconciler.volumes.using([volume]) {}
         }
     }
 }

@@ -67,7 +67,8 @@ struct BindSourcesTests {
         defer { TemporaryDirectory.remove(folder) }
         let path = folder + "/a/b"
         let mounts = [
-            StellarCore.Mount(source: path, destination: "/data"), .init(source: folder, destination: "/x"),
+            StellarCore.Mount(source: path, destination: "/data", createsSource: true),
+            .init(source: folder, destination: "/x"),
             .init(source: folder + "/asked", destination: "/new", createsSource: true),
         ]
         let owner = ImageUser(uid: geteuid(), gid: getegid())
@@ -90,9 +91,9 @@ struct BindSourcesTests {
         }
     }
 
-    /// It may be a typing error, or the data may be on another node.
-    @Test(arguments: [(Bool?.none, "\"create\": true"), (false, "create the file")])
-    func aMissingSourceIsAnErrorWhereTheImageHasNoFolder(isFolder: Bool?, fix: String) throws {
+    /// It may be a typo or an unmounted share, or the data may be on another node.
+    @Test(arguments: [(Bool?.none, "\"create\": true"), (true, "\"create\": true"), (false, "create the file")])
+    func aMissingSourceIsAnError(isFolder: Bool?, fix: String) throws {
         let folder = try TemporaryDirectory.make()
         defer { TemporaryDirectory.remove(folder) }
         let mount = StellarCore.Mount(source: folder + "/typo", destination: "/etc/shop")

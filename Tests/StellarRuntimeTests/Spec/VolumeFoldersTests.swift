@@ -22,19 +22,42 @@ struct VolumeFoldersTests {
         }
     }
 
+    private let id = VolumeID(app: "shop", name: "x")
+
+    /// Installs a blank volume, as the agent does, unless the volume exists.
+    private func create(_ id: VolumeID, in folders: VolumeFolders) throws {
+        guard !VolumeFolders.isDirectory(folders.home(id)) else { return }
+        try folders.stageBlank(id, token: "test")
+        try #require(rename(folders.staged(id, token: "test"), folders.home(id)) == 0)
+    }
+
     private func mounts(
         _ folders: VolumeFolders,
         _ root: LayeredRoot?,
         _ volumes: [Volume],
-        declared: [String] = []
+        others: [ContainerInfo] = [],
+        creating: Bool = true
     ) throws -> [Mount] {
         var service = Service(name: "db", image: "i")
-        (service.volumes, service.mounts) = (volumes, [Mount(source: "/srv", destination: "/covered")])
-        let list = declared.map { "\"\($0)\": {}" }.joined(separator: ", ")
-        let text =
-            #"{"architecture": "amd64", "os": "linux", "rootfs": {"type": "layers", "diff_ids": []}, "config": {"Volumes": {\#(list)}}}"#
-        let image = try ImageConfiguration(parsing: Data(text.utf8), name: "i")
-        return try folders.mounts(of: service, replica, image: image, root: root, owner: ImageUser(uid: 70, gid: 71))
+        service.volumes = volumes
+        for volume in volumes where creating { try create(volume.id(for: replica), in: folders) }
+        let owner = ImageUser(uid: 70, gid: 71)
+        return try folders.mounts(of: service, replica: replica, root: root, owner: owner, others: others)
+    }
+
+    private func container(_ specification: String) -> ContainerInfo {
+        ContainerInfo(
+            id: "shop.web.0",
+            image: "",
+            labels: [:],
+            specification: ContainerInfo.Document(typeURL: "", value: Array(specification.utf8)),
+            snapshotter: "",
+            snapshotKey: "",
+            runtime: "",
+            extensions: [:],
+            created: Date(),
+            task: nil
+        )
     }
 
     private func status(_ path: String) throws -> stat {
@@ -56,7 +79,7 @@ struct VolumeFoldersTests {
             try #require(chown("\(folder)/upper/data", 8, 9) == 0 && chmod("\(folder)/upper/data", 0o2750) == 0)
             let volume = Volume(name: "data", destination: "/data")
             let mount = try #require(try mounts(folders, root, [volume]).first)
-            #expect(mount.source == "\(folder)/volumes/shop.db.0.data" && mount.options.contains("rw"))
+            #expect(mount.source == "\(folder)/volumes/shop.data/data" && mount.options.contains("rw"))
             #expect(
                 try FileManager.default.contentsOfDirectory(atPath: mount.source).sorted() == ["file", "link", "sub"]
             )
@@ -80,7 +103,7 @@ struct VolumeFoldersTests {
                 root,
                 [Volume(name: "x", destination: "/x", readOnly: true, subpath: "a/b")]
             )
-            #expect(mounts[0].source == "\(folder)/volumes/shop.db.0.x/a/b" && mounts[0].options.contains("ro"))
+            #expect(mounts[0].source == "\(folder)/volumes/shop.x/data/a/b" && mounts[0].options.contains("ro"))
             let inner = try status(mounts[0].source)
             #expect(inner.st_uid == 70 && inner.st_gid == 71)
         }
@@ -91,8 +114,8 @@ struct VolumeFoldersTests {
         try await with { root, folders, folder in
             let volume = Volume(name: "x", destination: "/x", subpath: "a/b")
             _ = try mounts(folders, root, [volume])
-            try FileManager.default.removeItem(atPath: "\(folder)/volumes/shop.db.0.x/a")
-            symlink("/etc", "\(folder)/volumes/shop.db.0.x/a")
+            try FileManager.default.removeItem(atPath: "\(folder)/volumes/shop.x/data/a")
+            symlink("/etc", "\(folder)/volumes/shop.x/data/a")
             #expect(throws: SpecError.self) { try mounts(folders, root, [volume]) }
         }
     }
@@ -104,53 +127,28 @@ struct VolumeFoldersTests {
             try #require(mkdir("\(folder)/\(target)", 0o755) == 0)
             try TemporaryDirectory.write("key".utf8, to: "\(folder)/\(target)/secret")
             _ = try mounts(folders, root, [Volume(name: "x", destination: "/x")])
-            for place in ["volumes/shop.db.0.x", "lower"] { symlink(folder, "\(folder)/\(place)/\(link)") }
+            for place in ["volumes/shop.x/data", "lower"] { symlink(folder, "\(folder)/\(place)/\(link)") }
             let volume = Volume(name: "x", destination: "/x", subpath: "\(link)/\(target)")
             #expect(throws: SpecError.self) { try mounts(folders, root, [volume]) }
-            #expect(folders.mount(volume, of: replica) == nil)
-            // An image has the node's folder copied into its volume.
-            let declared = try #require(try mounts(folders, root, [], declared: ["/\(link)/\(target)"]).first)
-            #expect(try VolumeFolders.names(in: declared.source).isEmpty)
+            // The image's link must not get the node's directory copied into a volume.
+            let filled = try mounts(folders, root, [Volume(name: "y", destination: "/\(link)/\(target)")])[0]
+            #expect(try VolumeFolders.names(in: filled.source).isEmpty)
             // For the kernel, a name ends with a NUL.
             #expect(root.folders("/..\0") == nil)
         }
     }
 
-    @Test func foldersThatTheImageDeclaresAreVolumesUnlessCovered() async throws {
+    @Test func aMissingVolumeIsNeverCreated() async throws {
         try await with { root, folders, _ in
-            let declared = ["/data/", "/covered/sub", "/", "/proc/x", "/../etc", "relative", "/x"]
-            let mounts = try mounts(folders, root, [Volume(name: "x", destination: "/x")], declared: declared)
-            #expect(mounts.map(\.destination) == ["/data/", "/x"])
-            #expect(try folders.ids().map(\.description) == ["shop.db.0._data", "shop.db.0.x"])
-            #expect(throws: SpecError.self) {
-                try self.mounts(folders, root, [], declared: (0...32).map { "/v\($0)" })
-            }
-        }
-    }
-
-    /// People name a volume when the app has data already.
-    @Test func aNamedVolumeTakesOverTheImagesOwn() async throws {
-        try await with { root, folders, _ in
-            let old = try #require(try mounts(folders, root, [], declared: ["/data"]).first)
-            try TemporaryDirectory.write("mine".utf8, to: "\(old.source)/file")
-            let new = try #require(
-                try mounts(folders, root, [Volume(name: "x", destination: "/data/")], declared: ["/data"]).first
-            )
-            #expect(FileManager.default.contents(atPath: "\(new.source)/file") == Data("mine".utf8))
+            let volumes = [Volume(name: "x", destination: "/data")]
+            #expect(throws: SpecError.self) { try mounts(folders, root, volumes, creating: false) }
+            #expect(try VolumeFolders.names(in: folders.directory).isEmpty)
+            // A volume that its replica has emptied is not filled again.
+            let source = try mounts(folders, root, volumes)[0].source
+            try await VolumeFolders.remove(try VolumeFolders.names(in: source).map { "\(source)/\($0)" })
+            _ = try mounts(folders, root, volumes)
+            #expect(try VolumeFolders.names(in: source).isEmpty)
             #expect(try status(folders.directory).st_mode & 0o777 == 0o700)
-            // A rollout may go back, and forth again.
-            let back = try #require(try mounts(folders, root, [], declared: ["/data"]).first)
-            #expect(FileManager.default.contents(atPath: "\(back.source)/file") == Data("mine".utf8))
-            #expect(try mounts(folders, root, [Volume(name: "x", destination: "/data/")]) == [new])
-            #expect(try folders.ids().map(\.description) == ["shop.db.0._data", "shop.db.0.x"])
-            // By the old name, a container would have the whole volume, and could put a link in the place of a part.
-            let part = Volume(name: "x", destination: "/part", subpath: "part")
-            #expect(back.source == new.source)
-            #expect(throws: SpecError.self) { try mounts(folders, root, [part], declared: ["/data"]) }
-            // Without the volume, the old name leads nowhere.
-            try await folders.remove(VolumeID(replica: replica, name: "x"))
-            #expect(try mounts(folders, root, [], declared: ["/data"]) == [old])
-            #expect(try status(old.source).st_mode & S_IFMT == S_IFDIR)
         }
     }
 
@@ -163,9 +161,10 @@ struct VolumeFoldersTests {
             try #require(link("\(source)/big", "\(source)/same") == 0 && mkfifo("\(source)/pipe", 0o600) == 0)
             var parts: [ByteBuffer] = []
             try await VolumeArchive.pack(source) { parts.append($0) }
-            let new = try folders.begin()
+            let new = try folders.stage(id, token: "new")
             var rest = parts[...]
-            try await VolumeArchive.unpack(into: new) { rest.popFirst() }
+            let isComplete = try await VolumeArchive.unpack(into: new) { rest.popFirst() }
+            #expect(isComplete)
             let (file, same) = (try status("\(new)/big"), try status("\(new)/same"))
             #expect(file.st_uid == 5 && file.st_mode & 0o7777 == 0o4711 && file.st_ino == same.st_ino)
             #expect(FileManager.default.contentsEqual(atPath: "\(new)/big", andPath: "\(source)/big"))
@@ -188,8 +187,9 @@ struct VolumeFoldersTests {
             try await VolumeArchive.pack("\(folder)/lower/data") { parts.append($0) }
             // More padding than a pipe holds, so that tar always exits first.
             var rest = (parts + Array(repeating: ByteBuffer(repeating: 0, count: 10_240), count: 200))[...]
-            let new = try folders.begin()
-            try await VolumeArchive.unpack(into: new) { rest.popFirst() }
+            let new = try folders.stage(id, token: "new")
+            let isComplete = try await VolumeArchive.unpack(into: new) { rest.popFirst() }
+            #expect(isComplete)
             let unread = rest.count
             #expect(unread == 0)
             #expect(try String(contentsOfFile: "\(new)/file", encoding: .utf8) == "small")
@@ -206,47 +206,50 @@ struct VolumeFoldersTests {
                     to: "\(mount.source)/\(number)"
                 )
             }
-            let id = VolumeID(replica: replica, name: "x")
-            try await folders.pack(id) { _ in }
+            try await VolumeArchive.pack(mount.source) { _ in }
             await #expect(throws: VolumeArchive.Failure.self) {
-                try await folders.pack(id) { _ in
-                    try await folders.remove(id)
+                try await VolumeArchive.pack(mount.source) { _ in
+                    try await VolumeFolders.remove([folders.home(id)])
                     _ = try mounts(folders, root, [Volume(name: "x", destination: "/x")])
                 }
             }
         }
     }
 
-    /// A command beside a replica may have all of a volume, a folder of it, or nothing.
-    @Test func theRecordOfAContainerSaysWhatItHas() {
-        let folders = VolumeFolders(directory: "/v")
-        let id = VolumeID(replica: replica, name: "x")
-        func container(_ specification: String) -> ContainerInfo {
-            let document = ContainerInfo.Document(typeURL: "", value: Array(specification.utf8))
-            return ContainerInfo(
-                id: "shop.db.5000",
-                image: "",
-                labels: [:],
-                specification: document,
-                snapshotter: "",
-                snapshotKey: "",
-                runtime: "",
-                extensions: [:],
-                created: Date(),
-                task: nil
-            )
+    /// The container with the outer directory could replace the inner one with a link.
+    @Test func mountsOfOneVolumeMustNotNest() async throws {
+        try await with { root, folders, _ in
+            let volume = Volume(name: "x", destination: "/x", subpath: "a/b")
+            let expected = [
+                ("shop.x/data", true, true), ("shop.x/data/a", true, true), ("shop.x/data/a/b/c", true, true),
+                ("shop.x/data/a/b", true, false), ("shop.x/data/c", true, false), ("shop.xy/data", false, false),
+                ("shop.db.1.x/data", false, false),
+            ]
+            for (source, isMounted, nests) in expected {
+                let other = container(
+                    #"{"mounts": [{"type": "proc"}, {"source": "\#(folders.directory)/\#(source)"}]}"#
+                )
+                #expect(folders.isAnyMounted(of: [id], in: other) == isMounted, "\(source)")
+                #expect(((try? mounts(folders, root, [volume], others: [other])) == nil) == nests, "\(source)")
+            }
+            #expect(folders.isAnyMounted(of: [id], in: container("nonsense")))
+            #expect(throws: SpecError.self) { try mounts(folders, root, [volume], others: [container("")]) }
+            #expect(throws: SpecError.self) {
+                try mounts(folders, root, [volume, Volume(name: "x", destination: "/all")])
+            }
         }
-        let volume = Volume(name: "x", destination: "/x", subpath: "a/b")
-        let expected = [
-            ("/v/shop.db.0.x", true, true), ("/v/shop.db.0.x/a", true, true), ("/v/shop.db.0.x/a/b", true, false),
-            ("/v/shop.db.0.xy", false, false), ("/v/shop.db.1.x", false, false),
-        ]
-        for (source, hasIt, canReplace) in expected {
-            let container = container(#"{"mounts": [{"type": "proc"}, {"source": "\#(source)"}]}"#)
-            #expect(folders.has(container, id) == hasIt, "\(source)")
-            #expect(folders.canReplace(volume, of: replica, container) == canReplace, "\(source)")
-        }
-        #expect(folders.has(container("nonsense"), id) && folders.canReplace(volume, of: replica, container("")))
+    }
+
+    @Test(arguments: [
+        ([[1, 2], Array(repeating: 0, count: 1024)], true), ([[1, 2], Array(repeating: 0, count: 1023)], false),
+        ([[1] + Array(repeating: 0, count: 500), Array(repeating: 0, count: 524)], true), ([[UInt8]](), false),
+        ([Array(repeating: 0, count: 4000) + [1]], false),
+        ([Array(repeating: 0, count: 900), [], Array(repeating: 0, count: 200)], true),
+    ])
+    func theEndOfAnArchiveIsFound(parts: [[UInt8]], isPresent: Bool) {
+        var marker = VolumeArchive.EndMarker()
+        for part in parts { marker.add(ByteBuffer(bytes: part)) }
+        #expect(marker.isPresent == isPresent)
     }
 
     /// A program can make folders that no path reaches.
@@ -254,10 +257,10 @@ struct VolumeFoldersTests {
         try await with { root, folders, folder in
             _ = try mounts(folders, root, [Volume(name: "x", destination: "/x")])
             let script =
-                "cd '\(folder)/volumes/shop.db.0.x'; for i in $(seq 300); do mkdir \(String(repeating: "d", count: 50)); cd d*; done"
+                "cd '\(folder)/volumes/shop.x/data'; for i in $(seq 300); do mkdir \(String(repeating: "d", count: 50)); cd d*; done"
             try await ChildProcess.check("bash", ["-c", script])
-            try await folders.remove(try #require(try folders.ids().first))
-            #expect(try FileManager.default.contentsOfDirectory(atPath: folders.directory).isEmpty)
+            try await VolumeFolders.remove([folders.home(id)])
+            #expect(!VolumeFolders.isDirectory(folders.home(id)))
         }
     }
 }

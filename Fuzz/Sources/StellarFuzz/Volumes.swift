@@ -1,0 +1,23 @@
+@testable import StellarAgent
+@testable import StellarCore
+@testable import StellarState
+
+/// One JSON value on each line: the status file of a volume, or a request from another node.
+@Sendable func fuzzVolumes(_ input: [UInt8]) {
+    let lines = input.split(separator: UInt8(ascii: "\n")).map(Array.init)
+    let statuses = lines.compactMap { VolumeStatus($0) }
+    let requests = lines.compactMap { VolumeRequest($0) }.filter { (try? $0.validatedApp()) != nil }
+    for volume in statuses.map(\.volume) + requests.flatMap(\.volumes) {
+        require(
+            !volume.description.contains("/") && !volume.description.hasPrefix("."),
+            "a volume's name is a safe file name"
+        )
+    }
+    let claims = statuses.map(\.claim) + requests.flatMap(\.known.claims)
+    require(VolumeCatalog(claims) == VolumeCatalog(claims.reversed()), "the order of claims does not matter")
+    let local = LocalVolumes(node: "a", statuses: statuses, trash: [], catalog: VolumeCatalog(claims))
+    for status in local.roleChanges(now: 0) + statuses {
+        try? local.checkReplaceable(by: status)
+        _ = VolumeReport.describe(NodeVolume(node: "a", status: status), now: 1_770_000_000)
+    }
+}

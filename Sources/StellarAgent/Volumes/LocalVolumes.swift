@@ -1,0 +1,97 @@
+import StellarCore
+import StellarState
+
+/// One app's volumes on this node, and the claims that say which node has each volume's primary (the only copy that replicas
+/// may use). This type decides the role of the local data: primary, copy or diverged.
+///
+///     primary ── handed over ──▶ copy ── a move ends here, or promote ──▶ primary
+///        └───────── superseded by a promote or reset ─────────▶ diverged ◀── (also from copy)
+struct LocalVolumes: Sendable {
+    let node: String
+    private(set) var statuses: [VolumeID: VolumeStatus]
+    /// All known claims for the app's volumes: the claims in the cluster store, plus ``ownClaims``.
+    private(set) var catalog: VolumeCatalog
+    /// The volume claims that are recorded on this node's disk. The cluster store may be missing some of these claims.
+    private(set) var ownClaims: [VolumeClaim]
+
+    init(node: String, statuses: [VolumeStatus], trash: [TrashedVolume], catalog: VolumeCatalog) {
+        self.node = node
+        self.statuses = Dictionary(statuses.map { ($0.volume, $0) }) { first, _ in first }
+        ownClaims = statuses.map(\.claim) + (statuses + trash.map(\.status)).flatMap(\.handover)
+        self.catalog = catalog
+        self.catalog.add(ownClaims)
+    }
+
+    /// Updates this in-memory view after `status` has been written to disk.
+    mutating func update(_ status: VolumeStatus) {
+        statuses[status.volume] = status
+        ownClaims += [status.claim] + status.handover
+        catalog.add([status.claim] + status.handover)
+    }
+
+    mutating func remove(_ volume: VolumeID) { statuses[volume] = nil }
+
+    /// Finds the local volumes whose role (primary, copy or diverged) no longer matches the claims, and returns their corrected
+    /// statuses for the caller to write to disk.
+    ///
+    /// - Parameter now: The current time, in seconds since 1970.
+    func roleChanges(now: Int64) -> [VolumeStatus] {
+        let handovers = statuses.values.flatMap(\.handover)
+        return statuses.values.sorted { $0.volume < $1.volume }.compactMap { old in
+            var status = old
+            let primary = catalog.primary(of: old.volume)
+            if old.role == .primary, !catalog.claims(of: old.volume).contains(old.claim) {
+                // When several volumes move together, only the first volume's status records the handover. So search the
+                // handovers of all volumes to tell whether this one was moved (now a copy) or superseded (now diverged).
+                status.handover = handovers.filter {
+                    $0.id == old.claim.id && $0.generation == old.claim.generation &+ 1
+                }
+                status.role = status.handover.isEmpty ? .diverged : .copy
+                status.updatedAt = now
+            } else if old.role == .copy, let primary, primary.node == node, old.fulfils(primary) {
+                status = old.asPrimary(primary)
+            } else if old.role == .copy, old.claim.epoch < catalog.epoch(of: old.volume) {
+                status.role = .diverged
+            }
+            return status == old ? nil : status
+        }
+    }
+
+    /// Returns the volume's status if this node has the primary, which is the only copy that replicas may use; otherwise nil.
+    func primary(_ volume: VolumeID) -> VolumeStatus? {
+        statuses[volume].flatMap { $0.role == .primary && $0.claim == catalog.primary(of: volume) ? $0 : nil }
+    }
+
+    /// The volumes whose local data was, but no longer is, the undisputed primary. Containers that still use these volumes must
+    /// be stopped.
+    var fenced: [VolumeID] {
+        statuses.values.filter { $0.role != .copy && primary($0.volume) == nil }.map(\.volume).sorted()
+    }
+
+    /// Throws unless a copy arriving from another node may overwrite this node's data of the same volume. Overwriting is safe
+    /// only if the local data is an earlier copy of the same primary.
+    func checkReplaceable(by incoming: VolumeStatus) throws(Cause) {
+        let volume = incoming.volume
+        guard catalog.primary(of: volume) == incoming.claim else {
+            throw Cause(.aborted, "the primary of volume \(volume) has changed (see: sctl volumes list)")
+        }
+        guard let own = statuses[volume] else { return }
+        guard own.role == .copy, own.claim.id == incoming.claim.id, own.sequence <= incoming.sequence else {
+            throw Cause(
+                .failedPrecondition,
+                "\(node) has data of volume \(volume) that the primary may lack. To save it: sctl volumes backup \(volume) --node "
+                    + "\(node). Then delete it and try again: sctl volumes delete \(volume) --node \(node)"
+            )
+        }
+    }
+}
+
+extension VolumeStatus {
+    /// Returns the status that this data gets when it becomes the volume's primary under `claim`.
+    func asPrimary(_ claim: VolumeClaim) -> VolumeStatus {
+        var status = VolumeStatus(claim: claim, role: .primary, createdAt: createdAt)
+        status.sequence = sequence
+        status.needsAdmin = needsAdmin
+        return status
+    }
+}

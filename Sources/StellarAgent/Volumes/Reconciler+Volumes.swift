@@ -1,0 +1,105 @@
+import StellarCore
+import StellarState
+import StellarStore
+import StellarSystem
+
+extension Reconciler {
+    /// Runs `body`, a step of starting a replica, only if the replica may use its volumes on this node. Otherwise throws a
+    /// `SlotFailure` that shows the replica as waiting.
+    func withVolumes<Result: Sendable>(
+        of slot: Slot,
+        _ body: @Sendable () async throws -> Result
+    ) async throws -> Result {
+        let ids = slot.service.volumeIDs(of: slot.id)
+        guard !ids.isEmpty else { return try await body() }
+        // Just after startup, wait briefly for the cluster's volume claims: an operator may have promoted another node's copy
+        // while this node was down, which makes the local data stale.
+        await receiveRecords(within: recordsWait)
+        do {
+            // Renaming a service or renumbering a replica gives the same volumes to a new container. Wait until the old
+            // container has stopped, so that two processes never write to one volume.
+            for user in try await volumes.disk.users(of: ids) where !user.isTemporary && machines[user]?.desired == nil
+            {
+                throw VolumeUnavailable(message: "\(user) is still using its volumes")
+            }
+            return try await volumes.using(ids, body)
+        } catch let error as VolumeUnavailable {
+            var failure = SlotFailure(slot.id, error)
+            failure.isWaiting = true
+            throw failure
+        }
+    }
+
+    /// Stops the replicas that use the volumes `ids`, and shows `reason` in their status. The caller must first make the
+    /// volumes unavailable, or the replicas will start again.
+    ///
+    /// - Throws: if a container still uses a volume afterwards.
+    func stopUsers(of ids: [VolumeID], because reason: String) async throws {
+        try await recover()
+        let replicas = try await volumes.disk.users(of: ids).filter { !$0.isTemporary }
+        for id in replicas where machines[id]?.desired != nil { send(id) { $0.requestStop(because: reason) } }
+        // Wait until each replica has stopped, by queuing a request behind its stop. The results are ignored: starting the
+        // replica again is expected to fail, because its volumes are unavailable.
+        _ = await request(replicas.filter { machines[$0] != nil }, { _ in }) { machine, token in
+            machine.desired == nil ? machine.requestRemoval(token) : machine.request(.noticed, token)
+        }
+        // Stop any remaining containers directly. Just after daemon startup, a replica's state machine may not know about the
+        // running process yet, and then ignores the stop request.
+        for id in try await volumes.disk.users(of: ids) where !id.isTemporary {
+            try await runner.stop(
+                id,
+                grace: machines[id]?.desired?.slot.service.stopGracePeriod ?? Service.defaultStopGracePeriod
+            )
+        }
+        if let user = try await volumes.disk.users(of: ids).first {
+            throw Cause(
+                .failedPrecondition,
+                "\(user.isTemporary ? "the \"sctl run\" container " : "")\(user) is still using volume \(ids[0])"
+            )
+        }
+    }
+
+    /// Carries out a volume request (such as copy, move or delete) on this node, and returns the store entries that describe
+    /// the app's volumes afterwards. See ``AppNode/perform(_:_:)``.
+    nonisolated func perform(
+        _ request: VolumeRequest,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> [StoreEntry] {
+        let app = try request.validatedApp()
+        try await volumes.record(request.known.claims, of: app)
+        var entries: [StoreEntry] = []
+        if request.action.isInternal {
+            try await volumes.edit(request.action, request.volumes)
+        } else {
+            try await recover()
+            entries = try await volumes.operations.withLock(app) {
+                switch request.action {
+                case .copy(let target): return try await sender(request.volumes, to: target, progress).copy()
+                case .move(let target): return try await sender(request.volumes, to: target, progress).move()
+                default:
+                    try await volumes.edit(request.action, request.volumes)
+                    return []
+                }
+            }
+            try? await store.take(entries)
+        }
+        let named = Set(request.volumes + store.volumeCatalog(of: app).volumes).sorted()
+        return entries + store.volumeClaimEntries(of: app)
+            + named.compactMap { store.entry(NestedKey(node.id, $0), in: Tables.volumes) }
+            + store.rows(in: Tables.volumeTrash, under: node.id).filter { $0.value.status.volume.app == app }.map(
+                \.entry
+            )
+    }
+
+    private nonisolated func sender(
+        _ ids: [VolumeID],
+        to name: String,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> VolumeSender {
+        let target = await volumes.nodes.nodes().first { $0.id == name } ?? .unknown(name)
+        guard target.isReachable else {
+            throw Cause(.unavailable, "\(node.id) cannot reach \(name): \(target.standing)")
+        }
+        return VolumeSender(reconciler: self, volumes: ids, target: target, progress: progress)
+    }
+}

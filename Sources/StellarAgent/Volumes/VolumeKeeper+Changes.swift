@@ -1,0 +1,249 @@
+package import StellarCore
+import StellarState
+import StellarSystem
+
+/// Volume operations that users and other nodes request. Replaced or deleted data goes to the trash, from where it can be
+/// recovered. The exception is an outdated copy, which is deleted when a newer copy arrives.
+extension VolumeKeeper {
+    /// Applies `action` to `volumes`, which must belong to one app. Handles every action except copy and move, which need
+    /// ``VolumeSender``.
+    func edit(_ action: VolumeRequest.Action, _ volumes: [VolumeID]) async throws {
+        try await changing(volumes[0].app) { local in
+            switch action {
+            case .prepare(let transfer): return try await prepare(transfer, local)
+            case .commit(let transfer): return try await commit(transfer, &local)
+            case .discard(let token): return await discard(token)
+            case .accept: return try await checkPrimaries(volumes, local)
+            default: try await checkUnused(volumes, local)
+            }
+            // Before promoting any volume, check that this node has data for every requested volume. A partial promotion would
+            // leave a replica's volumes on different nodes.
+            if action == .promote, let volume = volumes.first(where: { local.statuses[$0] == nil }) {
+                throw noData(volume)
+            }
+            for volume in volumes { try await edit(action, volume, &local) }
+        }
+        try? await publishTrash()
+    }
+
+    private func edit(_ action: VolumeRequest.Action, _ volume: VolumeID, _ local: inout LocalVolumes) async throws {
+        let blank = VolumeStatus(claim: newClaim(volume, local), role: .primary, createdAt: clock.unixSeconds)
+        switch action {
+        case .create:
+            try checkAbsent(volume, local)
+            try await install(.empty, as: blank, &local)
+        case .reset: try await install(.empty, as: blank, &local)
+        case .promote:
+            guard let status = local.statuses[volume] else { throw noData(volume) }
+            try await write(status.asPrimary(blank.claim), &local)
+        case .undelete(let id):
+            guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
+                throw Cause(.notFound, "the trash of \(node) has no item \(id) (see: sctl volumes list --trash)")
+            }
+            try item.status.checkAccess(by: Requester.current)
+            try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)
+        case .delete: try await delete(volume, &local)
+        case .rename(let target):
+            try checkAbsent(target, local)
+            guard let old = local.primary(volume) else { throw await unavailable(volume, local) }
+            var status = old.asPrimary(newClaim(target, local))
+            status.handover = [tombstone(volume, local, renamedTo: target)]
+            try await disk.install(.volume(volume), as: status, displaced: .none)
+            local.remove(volume)
+            local.update(status)
+        case .copy, .move, .prepare, .commit, .discard, .accept: break
+        }
+    }
+
+    private func delete(_ volume: VolumeID, _ local: inout LocalVolumes) async throws {
+        let isHome = local.catalog.primary(of: volume)?.node == node
+        guard var status = local.statuses[volume] else {
+            guard isHome else { throw noData(volume) }
+            return try await record([tombstone(volume, local)], of: volume.app)
+        }
+        // Refuse to delete a primary while another node also claims the volume. This node's claim would remain in the cluster,
+        // with no data behind it.
+        guard isHome || status.role != .primary else { throw await unavailable(volume, local) }
+        if isHome, local.catalog.primary(of: volume).map(status.fulfils) == true {
+            status.handover = [tombstone(volume, local)]
+            status.role = .diverged
+            status.updatedAt = clock.unixSeconds
+            try await write(status, &local)
+        }
+        try await moveToTrash(status, .deleted, &local)
+    }
+
+    /// Replaces the data of a volume, for example from a backup. The restored data on this node becomes the volume's primary,
+    /// even if the primary was missing or on another node.
+    ///
+    /// - Parameter stage: writes the new data to the staging directory with the given token.
+    package func restore(_ volume: VolumeID, stage: @Sendable (String) async throws -> Void) async throws {
+        try await operations.withLock(volume.app) {
+            try await changing(volume.app) { try await checkUnused([volume], $0) }
+            let token = newToken()
+            do {
+                try await stage(token)
+                try await changing(volume.app) { local in
+                    try await checkUnused([volume], local)
+                    let blank = VolumeStatus(
+                        claim: newClaim(volume, local),
+                        role: .primary,
+                        createdAt: clock.unixSeconds
+                    )
+                    let status = local.primary(volume).map { $0.asPrimary($0.claim.next(on: node)) } ?? blank
+                    try await install(.staged(token: token), as: status, &local)
+                }
+            } catch {
+                await disk.discardStaging(token: token)
+                throw error
+            }
+            try? await publishTrash()
+        }
+    }
+
+    private func install(_ source: VolumeSource, as status: VolumeStatus, _ local: inout LocalVolumes) async throws {
+        let displaced = local.statuses[status.volume].map { DisplacedData.trash(trashItem($0, .replaced)) }
+        try await disk.install(source, as: status, displaced: displaced ?? .none)
+        local.update(status)
+    }
+
+    /// Returns a claim that makes this node the volume's primary, for data that does not continue from the current primary. The
+    /// claim has a higher epoch, so it supersedes the existing claims.
+    ///
+    /// If the volume is not known to exist, the epoch is not raised. Should an unreachable node have the volume after all, the
+    /// two claims then conflict, and the new empty volume does not supersede the real data.
+    private func newClaim(_ volume: VolumeID, _ local: LocalVolumes) -> VolumeClaim {
+        let epoch = local.catalog.epoch(of: volume) &+ (local.catalog.exists(volume) ? 1 : 0)
+        return VolumeClaim(volume: volume, id: newToken(), epoch: epoch, generation: 1, node: node)
+    }
+
+    private func tombstone(_ volume: VolumeID, _ local: LocalVolumes, renamedTo target: VolumeID? = nil) -> VolumeClaim
+    {
+        var claim = newClaim(volume, local)
+        claim.node = nil
+        claim.renamedTo = target
+        return claim
+    }
+
+    private func checkAbsent(_ volume: VolumeID, _ local: LocalVolumes) throws {
+        guard local.catalog.exists(volume) || local.statuses[volume] != nil else { return }
+        throw Cause(.alreadyExists, "volume \(volume) already exists (see: sctl volumes list)")
+    }
+
+    func checkUnused(_ volumes: [VolumeID], _ local: LocalVolumes) async throws {
+        for volume in volumes { try local.statuses[volume]?.checkAccess(by: Requester.current) }
+        guard let user = try await disk.users(of: volumes).first else { return }
+        let service = "\(user.app).\(user.service)"
+        let remedy =
+            user.isTemporary ? "Wait for \"sctl run \(service)\" to finish" : "Stop it first: sctl apps stop \(service)"
+        let names = volumes.map(\.description).joined(separator: ", ")
+        throw Cause(.failedPrecondition, "volume \(names) is in use by \(user) on \(node). \(remedy)")
+    }
+
+    func checkPrimaries(_ volumes: [VolumeID], _ local: LocalVolumes) async throws {
+        for volume in volumes {
+            guard let status = local.primary(volume) else { throw await unavailable(volume, local) }
+            try status.checkAccess(by: Requester.current)
+        }
+    }
+
+    private func noData(_ volume: VolumeID) -> Cause {
+        Cause(.notFound, "\(node) has no data of volume \(volume) (see: sctl volumes list)")
+    }
+
+    // MARK: Receiving copies
+
+    private func prepare(_ transfer: VolumeTransfer, _ local: LocalVolumes) async throws {
+        for copy in transfer.copies { try local.checkReplaceable(by: copy) }
+        for copy in transfer.copies {
+            // Accept only one incoming transfer per volume. Discarding the earlier transfer also makes its commit fail, in case
+            // that commit arrives late.
+            if let earlier = incoming[copy.volume], earlier.token != transfer.token { await discard(earlier.token) }
+            incoming[copy.volume] = (transfer.token, clock.now)
+        }
+    }
+
+    /// Throws unless the transfer identified by `token` may write to the volume's staging directory. Also records the time, so
+    /// that an active transfer is not discarded as abandoned.
+    package func checkIncoming(_ volume: VolumeID, token: String) throws {
+        guard incoming[volume]?.token == token else {
+            throw Cause(.aborted, "\(node) no longer expects this copy of volume \(volume); try again")
+        }
+        incoming[volume]?.time = clock.now
+    }
+
+    private func commit(_ transfer: VolumeTransfer, _ local: inout LocalVolumes) async throws {
+        for copy in transfer.copies {
+            try checkIncoming(copy.volume, token: transfer.token)
+            try local.checkReplaceable(by: copy)
+        }
+        for copy in transfer.copies {
+            let displaced: DisplacedData = local.statuses[copy.volume] == nil ? .none : .delete
+            try await disk.install(.staged(token: transfer.token), as: copy, displaced: displaced)
+            local.update(copy)
+            incoming[copy.volume] = nil
+        }
+    }
+
+    private func discard(_ token: String) async {
+        incoming = incoming.filter { $0.value.token != token }
+        await disk.discardStaging(token: token)
+    }
+
+    // MARK: Sending copies
+
+    /// Returns the statuses of `volumes`, after checking that this node has the primary of each volume.
+    ///
+    /// - Throws: if one of the volumes has its primary elsewhere.
+    func primaries(_ volumes: [VolumeID]) async throws -> [VolumeStatus] {
+        try await changing(volumes[0].app) { local in
+            try await checkPrimaries(volumes, local)
+            return volumes.compactMap(local.primary)
+        }
+    }
+
+    /// Runs `body` with the containers that use `volumes` paused, so that `body` can take a consistent copy.
+    func whileFrozen<Result: Sendable>(
+        _ volumes: [VolumeID],
+        _ body: @Sendable () async throws -> Result
+    ) async throws -> Result {
+        try await changing(volumes[0].app) { _ in try await disk.whileFrozen(try await disk.users(of: volumes), body) }
+    }
+
+    /// After another node has committed a transfer, stores each copy's sequence number in the local primary's status, so that
+    /// the next copy gets a higher number.
+    func countCopies(_ transfer: VolumeTransfer) async throws {
+        try await changing(transfer.copies[0].volume.app) { local in
+            for copy in transfer.copies {
+                guard var status = local.primary(copy.volume) else { continue }
+                status.sequence = copy.sequence
+                try await write(status, &local)
+            }
+        }
+    }
+
+    /// Completes a move: makes the copies that `transfer` sent to node `target` the primaries, and demotes the local data to
+    /// copies. Once the first volume's status is on disk, the move cannot be undone.
+    ///
+    /// - Returns: The new claims, which name `target` as the primary's node.
+    func handOver(_ transfer: VolumeTransfer, to target: String) async throws -> [VolumeClaim] {
+        let volumes = transfer.copies.map(\.volume)
+        return try await changing(volumes[0].app) { local in
+            try await checkPrimaries(volumes, local)
+            try await checkUnused(volumes, local)
+            var first = transfer.copies[0]
+            first.snapshot = nil
+            first.handover = transfer.copies.map { $0.claim.next(on: target, snapshot: transfer.token) }
+            try await write(first, &local)
+            try? await settle(&local)
+            return first.handover
+        }
+    }
+
+    /// After the target of a move has accepted `volumes`, moves this node's old data to the trash (unless it is kept as a
+    /// standby copy). Errors are ignored, because the background cleanup tries again.
+    func finishMove(of volumes: [VolumeID]) async {
+        try? await changing(volumes[0].app) { try await cleanUp(&$0, of: volumes[0].app, accepted: volumes) }
+        try? await publishTrash()
+    }
+}

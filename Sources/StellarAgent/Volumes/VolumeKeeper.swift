@@ -1,0 +1,305 @@
+package import Logging
+import StellarAPI
+package import StellarCore
+package import StellarState
+import StellarStore
+package import StellarSystem
+
+/// Keeps the volumes on this node's disk in line with the cluster's claims, and decides whether a container may use them.
+///
+/// The disk is the source of truth: every decision starts by reading the volume statuses from disk, and the cluster store is
+/// updated afterwards. So a crash or a failed write cannot leave stale state in memory.
+package actor VolumeKeeper {
+    nonisolated let node: String
+    nonisolated let cache: LiveAppCache
+    package nonisolated let disk: any VolumePort
+    nonisolated let nodes: any NodeDirectory
+    nonisolated let clock: HostClock
+    nonisolated let events: EventLog
+    private let policy: PrivilegePolicy
+    private var random: RandomSource
+    /// Runs the background check of the volumes. The check also runs periodically, because an operator may unmount the disk or
+    /// delete volume directories at any time.
+    private nonisolated let controller: Controller
+    /// Per-app lock, held while a volume's status changes or a container starts, so that the two never overlap.
+    private let lock = KeyedLock<String>()
+    /// Per-app lock that runs user operations on volumes (such as copy, move and restore) one at a time. An operation can hold
+    /// this lock for hours.
+    nonisolated let operations = KeyedLock<String>()
+    /// Maps each volume in the last phase of a move to its target node. No container may start with these volumes.
+    private var leaving: [VolumeID: String] = [:]
+    /// For each volume being received from another node: the token of the transfer that may write to the staging directory, and
+    /// the time of that transfer's last activity.
+    var incoming: [VolumeID: (token: String, time: ContinuousClock.Instant)] = [:]
+
+    package init(
+        node: String,
+        cache: LiveAppCache,
+        disk: any VolumePort,
+        nodes: any NodeDirectory,
+        policy: PrivilegePolicy,
+        events: EventLog,
+        random: RandomSource,
+        clock: HostClock,
+        logger: Logger
+    ) {
+        self.node = node
+        self.cache = cache
+        self.disk = disk
+        self.nodes = nodes
+        self.policy = policy
+        self.events = events
+        self.random = random
+        self.clock = clock
+        controller = Controller(
+            failure: "cannot update the volumes",
+            interval: Reconciler.period,
+            clock: clock,
+            logger: logger
+        )
+    }
+
+    nonisolated var store: any StorePort { cache.store }
+    /// Errors from the background check of the volumes, shown by `sctl cluster health`.
+    package nonisolated var problems: [String] { controller.problems }
+
+    /// Returns 16 random hexadecimal digits, for use as the id of a claim, transfer or trash item.
+    package func newToken() -> String { String(random.next() | 1 << 63, radix: 16) }
+
+    // MARK: Containers
+
+    /// Runs `body`, which starts a container, only if this node has the primary of every volume in `volumes`. Creates new
+    /// volumes first. The volumes' statuses cannot change while `body` runs.
+    ///
+    /// - Throws: ``VolumeUnavailable``, or ``Cause`` if the app may not use a volume.
+    package func using<Result: Sendable>(
+        _ volumes: [VolumeID],
+        _ body: @Sendable () async throws -> Result
+    ) async throws -> Result {
+        guard let app = volumes.first?.app else { return try await body() }
+        return try await changing(app) { local in
+            for volume in volumes {
+                if let target = leaving[volume] {
+                    throw VolumeUnavailable(message: "volume \(volume) is moving to \(target)")
+                }
+                try await createIfNew(volume, &local)
+                guard let status = local.primary(volume) else { throw await unavailable(volume, local) }
+                // An app deployed without the admin role must not mount an admin-only volume. Check again here, because the
+                // node that accepted the deploy may not have known that the volume is admin-only.
+                if cache.current.apps[app]?.isRestricted == true {
+                    try status.checkAccess(by: Requester(role: .deploy))
+                }
+                try status.checkAccess(by: Requester.current)
+            }
+            return try await body()
+        }
+    }
+
+    private func createIfNew(_ volume: VolumeID, _ local: inout LocalVolumes) async throws {
+        guard let claim = local.catalog.primary(of: volume), claim.node == node, !claim.hasData,
+            local.statuses[volume] == nil, try await !disk.hasEverHad(claim.id)
+        else { return }
+        let diskID = try await disk.diskID()
+        guard claim.disk.map({ $0 == diskID }) ?? store.hasSynced else { return }
+        var status = VolumeStatus(claim: claim.next(on: node), role: .primary, createdAt: clock.unixSeconds)
+        status.needsAdmin = needsAdmin(volume) ?? false
+        try await disk.install(.empty, as: status, displaced: .none)
+        local.update(status)
+        // Publish the claim before a container writes to the new volume, so that the cluster knows the volume has data and
+        // never creates it empty again.
+        try await publish(volume.app, local)
+    }
+
+    func unavailable(_ volume: VolumeID, _ local: LocalVolumes) async -> VolumeUnavailable {
+        let report = VolumeReport(
+            volume,
+            catalog: local.catalog,
+            holders: store.volumes(of: volume.app).filter { $0.node != node || local.statuses[$0.id] == $0.status },
+            available: Set(await nodes.nodes().filter(\.isAvailable).map(\.id)),
+            store: store
+        )
+        if let problem = report.problem(now: clock.unixSeconds) { return VolumeUnavailable(message: problem) }
+        guard let home = report.primary?.node, home != node else {
+            return VolumeUnavailable(
+                message:
+                    "\(node) cannot create volume \(volume), because it has or had other data under that name. Use that data: "
+                    + "sctl volumes promote \(volume) --node \(node). Or start with an empty volume: sctl volumes reset \(volume)"
+            )
+        }
+        return VolumeUnavailable(
+            message:
+                "volume \(volume) is on \(home), not on \(node). To bring it here: sctl volumes move \(volume) --to \(node)"
+        )
+    }
+
+    /// Blocks containers from starting with `volumes` while the volumes move to node `target`. A nil `target` lifts the block.
+    func setLeaving(_ volumes: [VolumeID], for target: String?) async {
+        await lock.withUncancelledLock(volumes[0].app) { for volume in volumes { leaving[volume] = target } }
+    }
+
+    // MARK: Reading and publishing
+
+    /// Reads the state of the app's volumes from disk and passes it to `body`, while holding the per-app lock. Afterwards
+    /// publishes the volume statuses and claims to the cluster store, even if `body` throws.
+    func changing<Result>(_ app: String, _ body: (inout LocalVolumes) async throws -> Result) async throws -> Result {
+        try await lock.withLock(app) {
+            var local = LocalVolumes(
+                node: node,
+                statuses: try await disk.volumes(of: app),
+                trash: try await disk.trashed().filter { $0.status.volume.app == app },
+                catalog: cache.volumeCatalog(of: app)
+            )
+            try await settle(&local)
+            let result: Swift.Result<Result, any Error>
+            do { result = .success(try await body(&local)) } catch { result = .failure(error) }
+            // Publishing can fail on a full disk, which must not fail a change that is already on disk. The background check
+            // publishes again and reports the error.
+            try? await publish(app, local)
+            return try result.get()
+        }
+    }
+
+    /// Updates the volume statuses on disk: each role to match the cluster's claims, and each `needsAdmin` flag to match the
+    /// services that use the volume.
+    func settle(_ local: inout LocalVolumes) async throws {
+        for status in local.roleChanges(now: clock.unixSeconds) {
+            try await write(status, &local)
+            if status.role == .diverged {
+                events.add(status.volume.app, "the data of \(status.volume) on \(node) has diverged")
+            }
+        }
+        for var status in local.statuses.values.sorted(by: { $0.volume < $1.volume }) {
+            guard let mark = needsAdmin(status.volume), mark != status.needsAdmin else { continue }
+            status.needsAdmin = mark
+            try await write(status, &local)
+        }
+    }
+
+    func write(_ status: VolumeStatus, _ local: inout LocalVolumes) async throws {
+        try await disk.write(status)
+        local.update(status)
+    }
+
+    /// Whether the volume should be admin-only, because an admin has deployed a privileged service that uses it. Returns nil if
+    /// the current flag must stay: the app is gone, was not deployed by an admin, or does not use the volume.
+    private func needsAdmin(_ volume: VolumeID) -> Bool? {
+        guard let desired = cache.current.apps[volume.app], !desired.isRestricted else { return nil }
+        let services = desired.app.services(using: volume)
+        return services.isEmpty ? nil : services.contains(where: policy.needsAdmin(containerOf:))
+    }
+
+    private func publish(_ app: String, _ local: LocalVolumes) async throws {
+        let published = Dictionary(store.volumes(of: app).filter { $0.node == node }.map { ($0.id, $0.status) }) {
+            first,
+            _ in first
+        }
+        let changed = Set(published.keys).union(local.statuses.keys).filter { published[$0] != local.statuses[$0] }
+        try await record(
+            local.ownClaims,
+            of: app,
+            with: changed.sorted().map { Tables.volumes.put(local.statuses[$0], at: NestedKey(node, $0)) }
+        )
+    }
+
+    /// Writes to the cluster store those `claims` that it does not have yet. The changes in `other` go into the same write.
+    func record(_ claims: [VolumeClaim], of app: String, with other: [StoreChange] = []) async throws {
+        let stored = store.volumeCatalog(of: app)
+        let changes = other + VolumeCatalog(claims).claims.filter(stored.isNew).map(\.write)
+        guard !changes.isEmpty else { return }
+        try await store.write(changes)
+        cache.refresh(app)
+    }
+
+    func publishTrash() async throws {
+        let items = Dictionary(try await disk.trashed().map { ($0.id, $0) }) { first, _ in first }
+        let published = store.rows(in: Tables.volumeTrash, under: node).map(\.key.child)
+        let changed = Set(published).symmetricDifference(items.keys).sorted()
+        if !changed.isEmpty {
+            try await store.write(changed.map { Tables.volumeTrash.put(items[$0], at: NestedKey(node, $0)) })
+        }
+    }
+
+    // MARK: Background work
+
+    /// Checks this node's volumes whenever claims, volumes or apps change, and periodically. Runs until cancelled.
+    ///
+    /// - Parameter fence: Called with volumes that are no longer the primary. It must stop the containers that use them.
+    nonisolated func run(fence: @escaping @Sendable ([VolumeID]) async throws -> Void) async {
+        await controller.run(on: [
+            store.changes(in: Tables.volumeClaims), store.changes(in: Tables.volumes), cache.changes(),
+        ]) {
+            try await self.reconcile(fence: fence)
+        }
+    }
+
+    private func reconcile(fence: @Sendable ([VolumeID]) async throws -> Void) async throws {
+        let trash = try await disk.trashed()
+        let published = store.entries(in: Tables.volumes, under: node).compactMap { Tables.volumes.key(of: $0)?.child }
+        let apps = Set((try await disk.volumes(of: nil) + trash.map(\.status)).map(\.volume.app) + published.map(\.app))
+        // Remember an error and throw it at the end, so that one app's failure (on a full disk, for example) does not prevent
+        // the cleanup of the other apps' volumes and trash.
+        var failure: (any Error)?
+        for app in apps.sorted() {
+            do {
+                let fenced = try await changing(app) { $0.fenced }
+                if !fenced.isEmpty { try await fence(fenced) }
+                try await changing(app) { local in
+                    try await cleanUp(&local, of: app)
+                    try await publish(app, local)
+                }
+            } catch {
+                failure = error
+            }
+        }
+        for (volume, transfer) in incoming where clock.now - transfer.time > TrashedVolume.retention {
+            incoming[volume] = nil
+            await disk.discardStaging(token: transfer.token)
+        }
+        try await store.update(node, in: Tables.volumeDisks, to: try await disk.diskID())
+        try await publishTrash()
+        if let failure { throw failure }
+    }
+
+    /// Moves the old data of volumes that moved to another node into the trash. Then purges trash items that have expired, or
+    /// earlier if disk space is low. Data is kept while its volume's primary is unreachable or missing, because it may then be
+    /// the only copy.
+    ///
+    /// - Parameter accepted: Volumes whose new node has just confirmed that it has the primary. They are passed directly,
+    ///   because the store cannot record the confirmation if this node's disk is full.
+    func cleanUp(_ local: inout LocalVolumes, of app: String, accepted: [VolumeID] = []) async throws {
+        let available = Set(await nodes.nodes().filter(\.isAvailable).map(\.id))
+        let (holders, catalog) = (store.volumes(of: app), local.catalog)
+        func isSafe(_ volume: VolumeID) -> Bool {
+            let report = VolumeReport(volume, catalog: catalog, holders: holders, available: available, store: store)
+            return accepted.contains(volume) || report.condition == .deleted
+                || report.condition == .ready && report.others.count < report.holders.count
+        }
+        let handedOver = local.statuses.values.filter { $0.role == .copy && !$0.handover.isEmpty }
+        for status in handedOver.sorted(by: { $0.volume < $1.volume }) where isSafe(status.volume) {
+            // If the volume is configured to have standby copies, keep the old primary's data as one, unless disk space is low.
+            if cache.current.apps[app]?.standby(of: status.volume) != nil, await !disk.isLowOnSpace() { continue }
+            try await moveToTrash(status, .moved, &local)
+        }
+        let expiry = clock.unixSeconds - TrashedVolume.retention.components.seconds
+        let trash = try await disk.trashed().filter { $0.status.volume.app == app && isSafe($0.status.volume) }
+        for item in trash.sorted(by: { ($0.time, $0.id) < ($1.time, $1.id) }) {
+            let isLow = await disk.isLowOnSpace()
+            if item.time <= expiry || isLow { try await disk.purge(item.id) }
+        }
+    }
+
+    func trashItem(_ status: VolumeStatus, _ reason: TrashedVolume.Reason) -> TrashedVolume {
+        TrashedVolume(id: newToken(), status: status, reason: reason, time: clock.unixSeconds)
+    }
+
+    func moveToTrash(_ status: VolumeStatus, _ reason: TrashedVolume.Reason, _ local: inout LocalVolumes) async throws {
+        try await disk.trash(trashItem(status, reason))
+        local.remove(status.volume)
+    }
+}
+
+/// A container cannot start because this node does not have the primary of one of its volumes.
+package struct VolumeUnavailable: DaemonError, Sendable {
+    package var code: ErrorCode { .failedPrecondition }
+    package var message: String
+}

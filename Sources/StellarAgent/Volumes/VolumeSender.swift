@@ -1,0 +1,156 @@
+import StellarCore
+import StellarState
+import StellarStore
+import StellarSystem
+
+/// Copies or moves a group of volumes from this node, which has their primaries, to another node.
+///
+///     copy:  first pass ─▶ freeze the writers ─▶ final pass ─▶ thaw ─▶ commit
+///     move:  first pass ─▶ stop the writers ───▶ final pass ─────────▶ commit ─▶ hand over ─▶ the target accepts
+///
+/// This node remains the primary until it records the handover on its disk. If anything fails before that, including a daemon
+/// crash, the replicas start here again. After the handover, the replicas can start only on the target. No third node takes
+/// part in the decision.
+struct VolumeSender: Sendable {
+    /// The longest time that a copy may keep a service's containers paused. After this time the copy fails and the containers
+    /// resume.
+    static let freezeLimit = Duration.seconds(30)
+
+    let reconciler: Reconciler
+    let volumes: [VolumeID]
+    let target: NodeView
+    let progress: VolumeProgressHandler
+
+    private var keeper: VolumeKeeper { reconciler.volumes }
+    private var app: String { volumes[0].app }
+
+    /// Copies the volumes to the target node. This node keeps the primaries.
+    ///
+    /// - Returns: The store entries with the target node's volume statuses.
+    func copy() async throws -> [StoreEntry] {
+        try await staging { transfer in
+            let time = reconciler.clock.unixSeconds
+            let sizes = try await keeper.whileFrozen(volumes) {
+                try await withinFreezeLimit { try await pass(transfer, isFinal: true) }
+            }
+            let entries = try await call(.commit(transfer.finished(at: time, sizes: sizes)))
+            try? await keeper.countCopies(transfer)
+            return entries
+        }
+    }
+
+    /// Moves the volumes to the target node, which gets the primaries.
+    ///
+    /// - Returns: The store entries with the target node's volume statuses.
+    func move() async throws -> [StoreEntry] {
+        let claims = try await staging { transfer in
+            await keeper.setLeaving(volumes, for: target.id)
+            do {
+                progress(VolumeProgress(.stopping))
+                try await reconciler.stopUsers(of: volumes, because: "its volumes are moving to \(target.id)")
+                let sizes = try await pass(transfer, isFinal: true)
+                let finished = transfer.finished(at: reconciler.clock.unixSeconds, sizes: sizes)
+                let entries = try await call(.commit(finished))
+                try? await reconciler.store.take(entries)
+                try Task.checkCancellation()
+                let claims = try await reconciler.queue.perform { try await keeper.handOver(finished, to: target.id) }
+                await keeper.setLeaving(volumes, for: nil)
+                return claims
+            } catch {
+                await keeper.setLeaving(volumes, for: nil)
+                try? await reconciler.queue.perform { _ = await reconciler.reconcile(app, .noticed) { _ in } }
+                throw error
+            }
+        }
+        progress(VolumeProgress(.starting))
+        // Ask the target to confirm that it now has the primaries. Send the new claims in the request itself, because this node
+        // cannot publish them through the store if its disk is full.
+        return try await reconciler.queue.perform {
+            do {
+                let entries = try await call(.accept, adding: claims)
+                try? await reconciler.store.take(entries)
+                await keeper.finishMove(of: volumes)
+                return entries
+            } catch {
+                throw Cause(
+                    .unavailable,
+                    "\(target.id) has all of the data and is now the primary, but did not confirm that: \(Cause(of: error).message). "
+                        + "The replicas start there when it is reachable again (see: sctl why \(app))"
+                )
+            }
+        }
+    }
+
+    /// Copies the volumes to a staging directory on the target while the replicas keep running, then calls `finish` to complete
+    /// the transfer. If either step fails, asks the target to delete the staged data.
+    private func staging<Result>(_ finish: (VolumeTransfer) async throws -> Result) async throws -> Result {
+        let token = await keeper.newToken()
+        let copies = try await keeper.primaries(volumes).map { primary in
+            var copy = primary.asPrimary(primary.claim)
+            copy.role = .copy
+            copy.snapshot = token
+            copy.sequence &+= 1
+            return copy
+        }
+        let transfer = VolumeTransfer(token: token, copies: copies)
+        do {
+            _ = try await call(.prepare(transfer))
+            _ = try await pass(transfer, isFinal: false)
+            return try await finish(transfer)
+        } catch {
+            reconciler.queue.submit { _ = try? await call(.discard(token: token)) }
+            throw error
+        }
+    }
+
+    /// Sends each volume's changes to the target once. `isFinal` is true for the last pass, when no container is writing.
+    ///
+    /// - Returns: The size of each volume, in bytes.
+    private func pass(_ transfer: VolumeTransfer, isFinal: Bool) async throws -> [UInt64] {
+        var sizes: [UInt64] = []
+        for volume in volumes {
+            let step: VolumeProgress.Step = isFinal ? .finishing : .copying
+            progress(VolumeProgress(step, volume: volume))
+            let size = try await keeper.disk.send(volume, to: target, token: transfer.token, isFinal: isFinal) {
+                progress(VolumeProgress(step, volume: volume, bytes: $0))
+            }
+            if isFinal { progress(VolumeProgress(.copied, volume: volume, bytes: size)) }
+            sizes.append(size)
+        }
+        return sizes
+    }
+
+    private func call(_ action: VolumeRequest.Action, adding claims: [VolumeClaim] = []) async throws -> [StoreEntry] {
+        var known = reconciler.cache.volumeCatalog(of: app)
+        known.add(claims)
+        if case .prepare(let transfer) = action { known.add(transfer.copies.map(\.claim)) }
+        return try await keeper.nodes.agent(of: target).perform(VolumeRequest(action, volumes, known: known)) { _ in }
+    }
+
+    private func withinFreezeLimit(_ body: @escaping @Sendable () async throws -> [UInt64]) async throws -> [UInt64] {
+        try await withThrowingTaskGroup { group in
+            group.addTask { try await body() }
+            group.addTask {
+                try await reconciler.clock.sleep(for: Self.freezeLimit)
+                throw Cause(
+                    .deadlineExceeded,
+                    "the last changes did not reach \(target.id) within \(GoDuration.format(Self.freezeLimit)), so the copy was "
+                        + "cancelled to let the service continue"
+                )
+            }
+            defer { group.cancelAll() }
+            return try await group.next() ?? []
+        }
+    }
+}
+
+extension VolumeTransfer {
+    fileprivate func finished(at time: Int64, sizes: [UInt64]) -> VolumeTransfer {
+        var finished = self
+        for (index, size) in sizes.enumerated() {
+            finished.copies[index].updatedAt = time
+            finished.copies[index].size = size
+        }
+        return finished
+    }
+}

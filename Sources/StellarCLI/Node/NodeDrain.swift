@@ -1,0 +1,142 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarRPC
+import SwiftProtobuf
+
+struct NodeDrain: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "drain",
+        abstract: "Move all replicas of a node to others; then it can be stopped.",
+        usage: "sctl [global options] node drain <node> [--with-volumes] [--deadline <duration>]",
+        discussion: """
+            Each replica is ready on its new node before the old one stops, unless its service stops first. The node gets no new \
+            replicas until 'sctl node uncordon'. Ctrl-C does not stop the drain, but cancels a volume move.
+
+            Replicas with volumes move only with --with-volumes. Replicas that have writable bind mounts, or that the app file \
+            pins to the node, do not move. If any replica stays, the exit code is \(SctlExit.conflict.rawValue); those of global \
+            services do not count.
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var argument: NodeArgument
+
+    @Flag(help: "Also move volumes, including those of stopped services.")
+    var withVolumes = false
+
+    @Option(
+        name: .long,
+        help: ArgumentHelp("How long to wait for the replicas, after the volumes have moved.", valueName: "duration")
+    )
+    var deadline = "10m"
+
+    func validate() throws { _ = try limit }
+
+    private var limit: Duration {
+        get throws {
+            guard let limit = GoDuration.parse(deadline), limit > .zero else {
+                throw ValidationError("--deadline: \"\(deadline)\" is not a duration such as 10m")
+            }
+            return limit
+        }
+    }
+
+    func run() async throws {
+        let node = try argument.name
+        var state = try await withClient { try await $0.cluster.schedule(node, .drain) }
+        let failures = withVolumes ? try await moveVolumes(from: node) : []
+        if withVolumes { state = try await withClient { try await $0.cluster.schedule(node, .none) } }
+        let left = try await waitForReplicas(on: node, from: state)
+        for replica in left where !replica.staysBecause.isEmpty {
+            console.note("\(replica.id) stays: \(replica.staysBecause)".singleLine)
+        }
+        let volumes = try await primaries(on: node)
+        for volume in volumes where volume.use != .inUse {
+            console.note(
+                "volume \(volume.id) stays (\(volume.use.word)); to move it: sctl volumes move \(volume.id)".singleLine
+            )
+        }
+        let late = left.filter(\.staysBecause.isEmpty).map { replica in
+            let place = replica.target.isEmpty ? "" : " to \(replica.target)"
+            return "\(replica.id) has not moved\(place)\(replica.status.isEmpty ? "" : ": \(replica.status)")"
+                .singleLine
+        }
+        guard late.isEmpty else {
+            throw Failure(failures + late + ["\(node) is not empty yet; the moves go on"], status: .notRunning)
+        }
+        let staying = left.filter { !$0.global }.map(\.id)
+        guard staying.isEmpty else {
+            let advice =
+                !withVolumes && volumes.contains { $0.use == .inUse && !$0.global }
+                ? "To move replicas with their volumes: sctl node drain \(node) --with-volumes"
+                : "Change their app files, or stop them with sctl apps stop, and drain again"
+            let summary = "\(node) still runs \(staying.joined(separator: ", ")). \(advice)"
+            throw Failure(failures + [summary.singleLine], status: .conflict)
+        }
+        guard failures.isEmpty else { throw Failure(failures, status: .conflict) }
+        report(node, "drained", left.isEmpty ? "\(node) is empty" : "\(node) drained, except for global services")
+    }
+
+    /// Waits until only replicas that cannot move are left, or until the deadline.
+    private func waitForReplicas(
+        on node: String,
+        from first: ClusterScheduleResponse
+    ) async throws -> [ClusterScheduledReplica] {
+        let end = ContinuousClock.now + (try limit)
+        let console = console
+        return try await withClient { client in
+            var state = first
+            var shown = Set<String>()
+            while state.replicas.contains(where: \.staysBecause.isEmpty), .now < end {
+                for replica in state.replicas where !replica.target.isEmpty && shown.insert(replica.id).inserted {
+                    console.note("\(replica.id) goes to \(replica.target)".singleLine)
+                }
+                try await Task.sleep(for: .milliseconds(500))
+                state = try await client.cluster.schedule(node, .none)
+            }
+            return state.replicas
+        }
+    }
+
+    /// The volumes that have, or should have, their primary on a node.
+    private func primaries(on node: String) async throws -> [VolumeVolume] {
+        try await withClient { try await $0.volumes.list(.with { $0.node = node }) }
+            .volumes.filter { $0.role != .copy && $0.role != .diverged }
+    }
+
+    /// Moves the volumes that services have, one group at a time. One failure does not stop the other moves.
+    ///
+    /// - Returns: a message for each volume that did not move.
+    private func moveVolumes(from node: String) async throws -> [String] {
+        let console = console
+        var moved = Set<String>()
+        var failures: [String] = []
+        for volume in try await primaries(on: node)
+        where volume.use != .unused && !volume.global && !moved.contains(volume.id) {
+            let result: Result<VolumeOutcome, RPCError> = try await withClient(limit: nil) { client in
+                do {
+                    return .success(
+                        try await VolumeTransferPrinter.run(
+                            client.volumes.move,
+                            name: volume.id,
+                            to: nil,
+                            console: console
+                        )
+                    )
+                } catch let error as RPCError {
+                    return .failure(error)
+                }
+            }
+            switch result {
+            case .success(let outcome):
+                moved.formUnion(outcome.volumes)
+                for line in ["moved \(outcome.volumeList) to \(outcome.nodeList)"] + outcome.notes {
+                    console.note(line.singleLine)
+                }
+            case .failure(let error): failures.append("cannot move \(volume.id): \(error.message)".singleLine)
+            }
+        }
+        return failures
+    }
+}

@@ -1,0 +1,86 @@
+import FoundationEssentials
+import NIOCore
+import StellarAPI
+import StellarAgent
+import StellarCore
+import StellarRPC
+import StellarRPCProtobuf
+import StellarRuntime
+import StellarState
+import SwiftProtobuf
+
+/// Implements the gRPC service `io.stellar.peer.v1.Volumes`, which other nodes call to work on this node's volumes.
+struct PeerVolumesService: Sendable {
+    /// Enough for a request with ``VolumeRequest/maximumVolumes`` volumes and their claims.
+    static let maximumRequestBytes = 2 << 20
+
+    var node: LocalNode
+    var host: HostVolumes
+    var permissions: Permissions
+
+    var service: RPCService {
+        RPCService(
+            name: StellarMethods.PeerVolumes.serviceName,
+            methods: [
+                .serverStreaming(StellarMethods.PeerVolumes.perform) { (request: PeerVolumeRequest, writer, call) in
+                    try await permissions.acting(for: call) { try await perform(request, writer) }
+                },
+                .unary(StellarMethods.PeerVolumes.snapshot) { (transfer: PeerVolumeTransfer, _) in
+                    var response = PeerVolumeSnapshotResponse()
+                    if let token = try await host.snapshot(of: try await volume(of: transfer)) {
+                        response.token = token
+                    }
+                    return response
+                },
+                .bidirectional(StellarMethods.PeerVolumes.receive) { requests, responses, _ in
+                    try await receive(requests, responses)
+                },
+            ]
+        )
+    }
+
+    private func perform(_ message: PeerVolumeRequest, _ writer: RPCResponseWriter<PeerVolumeEvent>) async throws {
+        guard message.json.count <= Self.maximumRequestBytes, let request = VolumeRequest(Array(message.json)) else {
+            throw RPCError(.invalidArgument, "invalid volume request")
+        }
+        var outcome = PeerVolumeOutcome()
+        do {
+            let entries = try await ProgressRelay.run({ try await node.perform(request, $0) }) { progress in
+                try await writer.send(.with { $0.progress = Data(progress.encoded) })
+            }
+            outcome.entries = entries.map { PeerAppRecord($0) }
+        } catch {
+            let cause = Cause(of: error)
+            outcome.failure.code = Int32(clamping: cause.code.rawValue)
+            outcome.failure.reason = cause.message
+        }
+        try await writer.send(.with { $0.outcome = outcome })
+    }
+
+    /// Checks that this node expects the transfer.
+    private func volume(of transfer: PeerVolumeTransfer) async throws -> VolumeID {
+        guard let id = VolumeID(transfer.volume), VolumeTransfer.isToken(transfer.token) else {
+            throw RPCError(.invalidArgument, "invalid volume transfer")
+        }
+        try await node.reconciler.volumes.checkIncoming(id, token: transfer.token)
+        return id
+    }
+
+    private func receive(
+        _ requests: RPCRequests<PeerVolumeReceiveRequest>,
+        _ responses: RPCResponseWriter<PeerVolumeReceiveResponse>
+    ) async throws {
+        let next: @Sendable () async throws -> PeerVolumeReceiveRequest? = {
+            var iterator = requests.makeAsyncIterator()
+            return try await iterator.next()
+        }
+        guard let start = try await next(), let step = TransferStep(rawValue: start.step) else {
+            throw RPCError(.invalidArgument, "the first request must name a step of the transfer")
+        }
+        try await host.folders.receive(step, of: try await volume(of: start.transfer), token: start.transfer.token) {
+            try await next().map { ByteBuffer(bytes: $0.data) }
+        } output: { bytes in
+            try await responses.send(.with { $0.data = Data(bytes) })
+        }
+    }
+}

@@ -1,0 +1,142 @@
+import StellarAPI
+import StellarCore
+import StellarState
+import StellarStore
+import SwiftProtobuf
+
+/// The state of all volumes, for `sctl volumes list`, `ps`, `why` and `cluster health`. It reads only the local store.
+struct VolumesView: Sendable {
+    var cache: LiveAppCache
+    var nodes: [NodeView]
+    /// Seconds since 1970.
+    var now: Int64
+
+    /// Why each replica of an app cannot use its volumes, with the choices. Replicas that can use them are left out.
+    func problemsOfReplicas(in desired: DesiredApp) -> [ContainerID: [String]] {
+        let users = desired.volumeUsers
+        guard !users.isEmpty else { return [:] }
+        let catalog = cache.volumeCatalog(of: desired.app.name)
+        let holders = Dictionary(grouping: cache.store.volumes(of: desired.app.name), by: \.id)
+        let available = Set(nodes.filter(\.isAvailable).map(\.id))
+        var problems: [ContainerID: [String]] = [:]
+        for (replica, volumes) in users {
+            // A volume without any claim is about to get one.
+            let found = volumes.filter { !catalog.claims(of: $0).isEmpty }.compactMap {
+                VolumeReport($0, catalog: catalog, holders: holders[$0] ?? [], available: available, store: cache.store)
+                    .problem(now: now)
+            }
+            if !found.isEmpty { problems[replica] = found }
+        }
+        return problems
+    }
+
+    /// Losing a volume is a problem if a service has that volume, and otherwise only a warning.
+    var health: (problems: [String], warnings: [String]) {
+        var problems = Set(cache.current.apps.values.flatMap { problemsOfReplicas(in: $0).values.joined() })
+        var warnings: [String] = []
+        for report in cache.volumeReports(nodes: nodes) where report.condition != .deleted {
+            warnings += self.warnings(of: report)
+            guard let problem = report.problem(now: now) else { continue }
+            if use(of: report.volume) == .unused { warnings.append(problem) } else { problems.insert(problem) }
+        }
+        return (problems.sorted(), warnings)
+    }
+
+    /// The response to `request`, without measured sizes.
+    func list(_ request: VolumeListRequest) throws -> VolumeListResponse {
+        if let name = request.names.first(where: { Selection($0) == nil && VolumeID($0) == nil }) {
+            throw ClusterError(
+                .invalidArgument,
+                "invalid name \"\(name)\": name a volume, an app, a service or a replica"
+            )
+        }
+        func select(_ volumes: [VolumeID]) -> Set<VolumeID> {
+            Set(request.names.isEmpty ? volumes : request.names.flatMap { cache.volumes(named: $0, among: volumes) })
+        }
+        func isShown(_ node: String) -> Bool { request.node.isEmpty || request.node == node }
+        var response = VolumeListResponse()
+        guard !request.trash else {
+            let trash = cache.store.trashedVolumes()
+            let selected = select(trash.map(\.item.status.volume))
+            response.trash = trash.filter { isShown($0.node) && selected.contains($0.item.status.volume) }
+                .map { VolumeTrashItem($0.item, on: $0.node) }
+            return response
+        }
+        let reports = cache.volumeReports(nodes: nodes)
+        let selected = select(reports.map(\.volume))
+        for report in reports where selected.contains(report.volume) {
+            let rows = rows(of: report).filter { isShown($0.node) }
+            guard !rows.isEmpty else { continue }
+            response.volumes += rows
+            if let problem = report.problem(now: now) { response.problems.append(problem) }
+            response.warnings += warnings(of: report)
+        }
+        return response
+    }
+
+    private func warnings(of report: VolumeReport) -> [String] {
+        report.warnings(standby: cache.current.apps[report.volume.app]?.standby(of: report.volume), now: now)
+    }
+
+    /// One row for each claim, whether or not its node has the data, and then one for each other node that has data.
+    private func rows(of report: VolumeReport) -> [VolumeVolume] {
+        let claims = report.primary.map { [$0] } ?? report.claims.filter(\.hasData)
+        let role: VolumeVolume.Role =
+            switch report.condition {
+            case .ready: report.primary?.hasData == true ? .primary : .new
+            case .unreachable: .unreachable
+            case .missing: .missing
+            case .conflict, .deleted: .conflict
+            }
+        var template = VolumeVolume()
+        template.id = "\(report.volume)"
+        template.use = use(of: report.volume)
+        template.global = services(using: report.volume).contains(where: \.isGlobal)
+        var others = report.holders
+        var rows: [VolumeVolume] = []
+        for claim in claims {
+            var row = template
+            row.node = claim.node ?? ""
+            row.role = role
+            if let index = others.firstIndex(where: { $0.node == claim.node && $0.status.fulfils(claim) }) {
+                row.createdAt.seconds = others.remove(at: index).status.createdAt
+            }
+            rows.append(row)
+        }
+        for holder in others {
+            var row = template
+            row.node = holder.node
+            row.role = holder.status.role == .copy ? .copy : .diverged
+            row.createdAt.seconds = holder.status.createdAt
+            if let time = holder.status.updatedAt { row.updatedAt.seconds = time }
+            if let size = holder.status.size { row.size = size }
+            rows.append(row)
+        }
+        return rows
+    }
+
+    /// During a rollout, the services of every revision count.
+    private func services(using volume: VolumeID) -> [Service] {
+        (cache.current.apps[volume.app]?.specs ?? []).flatMap { $0.services(using: volume) }
+    }
+
+    private func use(of volume: VolumeID) -> VolumeVolume.Use {
+        let apps = cache.current
+        if apps.apps[volume.app]?.replicas(using: volume).isEmpty == false { return .inUse }
+        guard services(using: volume).isEmpty else { return .stopped }
+        // A revision that this node has not received, or cannot read, may need the volume.
+        return apps.undecodable[volume.app] == nil && cache.store.hasSynced ? .unused : .unknown
+    }
+}
+
+extension VolumeTrashItem {
+    fileprivate init(_ item: TrashedVolume, on node: String) {
+        self.init()
+        id = item.id
+        volume = "\(item.status.volume)"
+        self.node = node
+        reason = item.reason.rawValue
+        trashedAt.seconds = item.time
+        updatedAt.seconds = item.status.updatedAt ?? item.time
+    }
+}

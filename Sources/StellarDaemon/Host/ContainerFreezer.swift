@@ -1,0 +1,99 @@
+import Glibc
+import Logging
+import StellarCore
+import StellarRuntime
+import StellarState
+import StellarSystem
+import Synchronization
+
+/// Freezes containers for the final pass of a copy, and makes sure that they are thawed again.
+final class ContainerFreezer: Sendable {
+    private static let retryDelay = Duration.seconds(1)
+
+    private let runtime: ContainerRuntime
+    /// Has an empty file for each container that may be frozen, so that the next daemon can thaw it.
+    private let directory: String
+    private let clock: HostClock
+    private let logger: Logger
+    /// When each container was last thawed; the value is nil while it is frozen.
+    private let thawedAt = Mutex<[ContainerID: ContinuousClock.Instant?]>([:])
+    /// Held from a container's freeze to its thaw.
+    private let lock = KeyedLock<ContainerID>()
+
+    init(runtime: ContainerRuntime, directory: String, clock: HostClock, logger: Logger) {
+        self.runtime = runtime
+        self.directory = directory
+        self.clock = clock
+        self.logger = logger
+    }
+
+    /// Runs a health check. Returns nil if the container was frozen at any time during it, because it could not respond then.
+    func unlessFrozen<Result>(_ id: ContainerID, _ check: () async -> Result) async -> Result? {
+        let start = clock.now
+        func wasFrozen() -> Bool { thawedAt.withLock { $0[id].map { $0 ?? start >= start } ?? false } }
+        guard !wasFrozen() else { return nil }
+        let result = await check()
+        return wasFrozen() ? nil : result
+    }
+
+    func whileFrozen<Result: Sendable>(
+        _ containers: [ContainerID],
+        _ body: @Sendable () async throws -> Result
+    ) async throws -> Result {
+        guard let id = containers.first else { return try await body() }
+        return try await lock.withLock(id) {
+            let result: Swift.Result<Result, any Error>
+            do {
+                // If the call were cancelled, containerd might still freeze the container after the thaw.
+                try await Task { try await freeze(id) }.value
+                result = .success(try await whileFrozen(Array(containers.dropFirst()), body))
+            } catch {
+                result = .failure(error)
+            }
+            if await !Task(operation: { await thaw(id) }).value { thawInBackground(id) }
+            return try result.get()
+        }
+    }
+
+    /// Thaws the containers that an earlier daemon left frozen.
+    func recover() throws {
+        for id in try VolumeFolders.names(in: directory).compactMap({ ContainerID($0) }) {
+            thawedAt.withLock { $0[id] = .some(nil) }
+            thawInBackground(id)
+        }
+    }
+
+    private func freeze(_ id: ContainerID) async throws {
+        thawedAt.withLock { $0[id] = .some(nil) }
+        try await VolumeFolders.blocking { [directory] in
+            mkdir(directory, 0o700)
+            let file = open("\(directory)/\(id)", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
+            guard file >= 0 else { throw VolumeFolders.failure("create", "\(directory)/\(id)") }
+            close(file)
+        }
+        try await runtime.freeze(id.description)
+    }
+
+    /// - Returns: false if the container may still be frozen.
+    private func thaw(_ id: ContainerID) async -> Bool {
+        do {
+            try await runtime.thaw(id.description)
+        } catch {
+            logger.debug("cannot thaw a container", metadata: ["id": "\(id)", "reason": "\(Cause(of: error).message)"])
+            return false
+        }
+        unlink("\(directory)/\(id)")
+        // Temporary containers have no health checks, and their ids are never used again.
+        thawedAt.withLock { $0[id] = id.isTemporary ? .none : .some(clock.now) }
+        return true
+    }
+
+    private func thawInBackground(_ id: ContainerID) {
+        logger.warning("a container may still be frozen; thawing it", metadata: ["id": "\(id)"])
+        Task {
+            while await !lock.withUncancelledLock(id, { await thaw(id) }) {
+                guard (try? await clock.sleep(for: Self.retryDelay)) != nil else { return }
+            }
+        }
+    }
+}

@@ -1,0 +1,64 @@
+import StellarCore
+import StellarState
+
+extension DesiredApp {
+    /// Throws if a deploy would start a replica on empty data while existing data becomes unused, which is usually a
+    /// mistake.
+    ///
+    /// - Parameter catalog: the app's volumes, which may be left from an app of the same name that was deleted.
+    func checkKeepsData(of previous: DesiredApp?, catalog: VolumeCatalog) throws {
+        let confirm = "To start with empty data instead, deploy with --allow-empty-volumes"
+        let unused = catalog.volumes.filter {
+            catalog.claims(of: $0).contains(where: \.hasData) && app.services(using: $0).isEmpty
+        }
+        for volume in volumeUsers.flatMap(\.volumes) where !catalog.exists(volume) {
+            if let renamed = catalog.claims(of: volume).compactMap(\.renamedTo).first(where: unused.contains) {
+                throw AppError(
+                    .failedPrecondition,
+                    "volume \(volume) was renamed to \(renamed); deploy an app file with the new name. \(confirm)"
+                )
+            }
+            // A new, empty volume is suspicious only if the old spec did not declare it and an existing volume with data is
+            // unused. Volumes added by scaling up are fine.
+            guard previous?.app.services(using: volume).isEmpty ?? true, !unused.isEmpty else { continue }
+            let old = unused.first { previous?.app.services(using: $0).isEmpty == false } ?? unused[0]
+            let stop =
+                previous?.replicas(using: old).first.map { "sctl apps stop \($0.app).\($0.service), then " } ?? ""
+            throw AppError(
+                .failedPrecondition,
+                "volume \(volume) would start empty, while volume \(old) has data and would no longer be used. To keep the data, run "
+                    + "\(stop)sctl volumes rename \(old) \(volume), and deploy again. \(confirm)"
+            )
+        }
+        for volume in catalog.volumes where catalog.claims(of: volume).contains(where: \.hasData) {
+            let (before, after) = (previous?.app.subpaths(of: volume) ?? [], app.subpaths(of: volume))
+            guard let old = before.subtracting(after).min(), let new = after.subtracting(before).min() else { continue }
+            throw AppError(
+                .failedPrecondition,
+                "the subpath of volume \(volume) would change from \"\(old)\" to \"\(new)\", so the service would no longer see its "
+                    + "files. If you have moved the files (for example with sctl run), or want to start without them, deploy with "
+                    + "--allow-empty-volumes"
+            )
+        }
+    }
+
+    /// Throws if a deploy would make one replica mount volumes that are on different nodes.
+    func checkVolumesAreTogether(_ catalog: VolumeCatalog, previous: DesiredApp?) throws {
+        let earlier = Dictionary((previous?.volumeUsers ?? []).map { ($0.replica, $0.volumes) }) { first, _ in first }
+        for (replica, ids) in volumeUsers where earlier[replica] != ids {
+            let homes = ids.compactMap { id in catalog.primary(of: id)?.node.map { (volume: id, node: $0) } }
+            guard let first = homes.first, let other = homes.first(where: { $0.node != first.node }) else { continue }
+            throw AppError(
+                .failedPrecondition,
+                "\(replica) needs volume \(first.volume) on \(first.node) and volume \(other.volume) on \(other.node). Move one of "
+                    + "them first: sctl volumes move \(other.volume) --to \(first.node)"
+            )
+        }
+    }
+}
+
+extension App {
+    fileprivate func subpaths(of volume: VolumeID) -> Set<String> {
+        Set(services(using: volume).flatMap(\.volumes).filter { $0.name == volume.name }.map(\.subpath))
+    }
+}

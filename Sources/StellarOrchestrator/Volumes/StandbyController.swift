@@ -1,0 +1,99 @@
+import Logging
+import StellarCore
+import StellarState
+import StellarSystem
+
+/// Updates the standby copies of the volumes whose primary is on this node.
+actor StandbyController {
+    /// Identifies a standby copy: the first volume of a group that is copied together, and the node that keeps the copy.
+    private struct Copy: Hashable {
+        var volume: VolumeID
+        var node: String
+    }
+
+    /// How often to check whether a standby copy needs updating, while any volume on this node has a standby policy.
+    private static let period = Duration.seconds(5)
+    /// The longest wait before retrying a failed update of a standby copy.
+    private static let retryDelay = Duration.seconds(60)
+
+    private let context: OrchestratorContext
+    private nonisolated let controller: Controller
+    /// When each copy is next due. This uses the monotonic clock, so a wrong wall clock cannot stop the updates.
+    private var due: [Copy: ContinuousClock.Instant] = [:]
+    private var failures: [Copy: String] = [:]
+
+    init(context: OrchestratorContext) {
+        self.context = context
+        controller = Controller(failure: "cannot update standby copies", clock: context.clock, logger: context.logger)
+    }
+
+    /// The last error of each copy that could not be updated.
+    var problems: [String] {
+        failures.map { "cannot update the standby copy of volume \($0.key.volume) on \($0.key.node): \($0.value)" }
+            .sorted()
+    }
+
+    nonisolated func run() async {
+        await controller.run(on: [context.cache.changes()]) { await self.reconcile() }
+    }
+
+    private func reconcile() async {
+        var wanted: Set<Copy> = []
+        for (name, desired) in context.cache.current.apps.sorted(by: { $0.key < $1.key }) {
+            guard desired.app.services.contains(where: { $0.standby != nil }) else { continue }
+            let own = desired.volumes.volumes.filter { desired.volumes.primary(of: $0)?.node == context.node.id }
+            guard !own.isEmpty else { continue }
+            controller.wake(after: Self.period)
+            let nodes = await context.nodes()
+            let reports = context.cache.volumeReports(of: name, nodes: nodes)
+                .filter { own.contains($0.volume) && $0.condition == .ready && $0.primary?.hasData == true }
+            var done: Set<VolumeID> = []
+            for report in reports where !done.contains(report.volume) {
+                guard let policy = desired.standby(of: report.volume) else { continue }
+                let tied = desired.volumes(tiedTo: report.volume)
+                let group = reports.filter { tied.contains($0.volume) }
+                done.formUnion(tied)
+                for node in targets(for: group, count: policy.copies, among: nodes) {
+                    let copy = Copy(volume: report.volume, node: node)
+                    wanted.insert(copy)
+                    await update(copy, of: group.map(\.volume), every: policy.every)
+                }
+            }
+        }
+        due = due.filter { wanted.contains($0.key) }
+        failures = failures.filter { wanted.contains($0.key) }
+    }
+
+    /// Chooses up to `count` nodes to keep standby copies of the volumes in `group`. Nodes with the newest copies come
+    /// first, and other nodes follow in a stable order.
+    private func targets(for group: [VolumeReport], count: Int, among nodes: [NodeView]) -> [String] {
+        let blocked = Set(group.flatMap { report in report.others.filter { !report.copies.contains($0) } }.map(\.node))
+        let candidates = AppLeaders.ranking(for: "\(group[0].volume)", among: nodes, preferring: nil).filter {
+            $0 != context.node.id && !blocked.contains($0) && context.store.reasonAgainst($0) == nil
+        }
+        let holders = group[0].copies.map(\.node).filter(candidates.contains)
+        return Array((holders + candidates.filter { !holders.contains($0) }).prefix(count))
+    }
+
+    private func update(_ copy: Copy, of volumes: [VolumeID], every interval: Duration) async {
+        let start = context.clock.now
+        guard due[copy] ?? start <= start else { return }
+        do {
+            try await VolumeCommands(context: context).perform(.copy(to: copy.node), volumes, on: context.node.id) {
+                _ in
+            }
+            due[copy] = start + interval
+            failures[copy] = nil
+        } catch {
+            guard !Task.isCancelled else { return }
+            let reason = Cause(of: error).message
+            due[copy] = context.clock.now + min(interval, Self.retryDelay)
+            if failures.updateValue(reason, forKey: copy) != reason {
+                context.logger.warning(
+                    "cannot update a standby copy",
+                    metadata: ["volume": "\(copy.volume)", "node": "\(copy.node)", "reason": "\(reason)"]
+                )
+            }
+        }
+    }
+}

@@ -1,0 +1,49 @@
+package import StellarCore
+import StellarState
+import StellarSystem
+
+/// Chooses the node for `sctl volumes backup` and `restore`. That node runs the same checks again.
+extension VolumeCommands {
+    /// The volume that a name stands for, and the node whose data a backup reads.
+    ///
+    /// - Parameter node: nil is the primary's node. A backup never falls back to a copy by itself.
+    package func backupSource(_ name: String, on node: String?) async throws -> (volume: VolumeID, node: String) {
+        let report = try await report(named: name)
+        if let node { return (report.volume, node) }
+        guard report.condition == .ready, let home = report.primary?.node else {
+            let copy = report.others.first.map {
+                ". To back up \(VolumeReport.describe($0, now: context.clock.unixSeconds)), add --node \($0.node)"
+            }
+            throw AppError(.failedPrecondition, (report.problem(now: context.clock.unixSeconds) ?? "") + (copy ?? ""))
+        }
+        return (report.volume, home)
+    }
+
+    /// The volume that a name stands for, and the node that a restore writes to.
+    ///
+    /// - Parameter node: nil is the primary's node. Another node is allowed only if there is no usable primary.
+    package func restoreTarget(_ name: String, on node: String?) async throws -> (volume: VolumeID, node: String) {
+        let report = try await report(named: name)
+        let volume = report.volume
+        let home = report.primary?.node ?? ""
+        switch report.condition {
+        case .ready:
+            guard node ?? home == home else {
+                throw AppError(
+                    .failedPrecondition,
+                    "the primary of volume \(volume) is on \(home). Restore it there, or move it first: "
+                        + "sctl volumes move \(volume) --to \(node ?? "")"
+                )
+            }
+            try checkUnused(volume)
+            return (volume, home)
+        case .missing: return (volume, node ?? home)
+        case .unreachable, .conflict:
+            if let node { return (volume, node) }
+            let reason = home.isEmpty ? "has several primaries" : "is on \(home), which is not reachable"
+            throw AppError(.failedPrecondition, "volume \(volume) \(reason). Choose the node to restore to with --node")
+        case .deleted:
+            throw AppError(.notFound, "volume \(volume) was deleted. Create it first: sctl volumes create \(volume)")
+        }
+    }
+}

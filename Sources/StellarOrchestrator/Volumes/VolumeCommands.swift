@@ -1,0 +1,465 @@
+package import StellarCore
+package import StellarState
+import StellarStore
+import StellarSystem
+
+/// The `sctl volumes` commands. They check the request against the whole cluster, and pass it to the node that has the data.
+///
+/// A `name` is a volume, or an app, service or replica, which stands for its volumes. All methods throw ``AppError``.
+package struct VolumeCommands: Sendable {
+    /// The result of a command.
+    package struct Outcome: Sendable, Hashable {
+        package var volumes: [VolumeID]
+        /// The node that has the volumes' data after the command.
+        package var node: String
+        /// Warnings and hints for the user.
+        package var notes: [String] = []
+    }
+
+    let context: OrchestratorContext
+
+    /// The reports of the volumes that `name` (a volume, app, service or replica) selects. Fetches the latest volume claims
+    /// from the other nodes first.
+    package func reports(named name: String) async throws -> [VolumeReport] {
+        let app = String(name.prefix { $0 != "." })
+        await context.dispatcher.catchUp(app)
+        let all = context.cache.volumeReports(of: app, nodes: await context.nodes())
+        let named = Set(context.cache.volumes(named: name, among: all.map(\.volume)))
+        let reports = all.filter { named.contains($0.volume) }
+        guard !reports.isEmpty else {
+            throw AppError(.notFound, "no volume matches \"\(name)\" (see: sctl volumes list)")
+        }
+        return reports
+    }
+
+    /// The report of the volume that `name` selects. Throws if `name` selects several volumes or the user may not access the
+    /// volume.
+    package func report(named name: String) async throws -> VolumeReport {
+        let reports = try await reports(named: name)
+        guard reports.count == 1 else { throw ambiguous(name, reports.map(\.volume)) }
+        try checkAccess(to: [reports[0].volume])
+        return reports[0]
+    }
+
+    // MARK: Copy and move
+
+    /// Creates or updates a copy of a group of volumes on another node.
+    package func copy(
+        _ name: String,
+        to target: String,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> Outcome {
+        let group = try await group(named: name)
+        _ = try await availableNode(target)
+        try await send(.copy(to: target), group, to: target, progress)
+        return Outcome(volumes: group.map(\.volume), node: target)
+    }
+
+    /// Moves a group of volumes to another node, together with the replicas that use them.
+    ///
+    /// - Parameter requested: nil lets the scheduler choose. A node that the user names overrides the app file's constraints.
+    package func move(
+        _ name: String,
+        to requested: String?,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws -> Outcome {
+        let group = try await group(named: name)
+        let volumes = group.map(\.volume)
+        let app = volumes[0].app
+        let desired = context.cache.current.apps[app]
+        try desired?.checkNoRollout()
+        let slots = desired?.slots(using: volumes) ?? []
+        if let slot = slots.first(where: \.service.isGlobal) {
+            throw AppError(
+                .failedPrecondition,
+                "\(slot.id) belongs to a global service, so its volumes stay on their node"
+            )
+        }
+        let services = volumes.flatMap { desired?.app.services(using: $0) ?? [] }
+        if requested == nil, let service = services.first(where: { !$0.writableFolders.isEmpty }) {
+            throw AppError(
+                .failedPrecondition,
+                "\(app).\(service.name) also has writable bind mounts, which do not move. Copy them yourself, and then name "
+                    + "the node: sctl volumes move \(volumes[0]) --to NODE"
+            )
+        }
+        let target = try await target(
+            requested,
+            for: slots,
+            using: volumes,
+            of: desired,
+            leaving: Set(group.compactMap(\.primary?.node))
+        )
+        if group.allSatisfy({ $0.primary?.node == target.id }) {
+            throw AppError(.alreadyExists, "volume \(volumes[0]) is already on \(target.id)")
+        }
+        progress(VolumeProgress(.pulling))
+        let pulled = try await context.agent(of: target).prepare(slots) { _ in }
+        if let error = SlotFailure.error(pulled.failures, withLog: false) { throw AppError(of: error) }
+        try await send(.move(to: target.id), group, to: target.id, progress)
+        return try await start(Outcome(volumes: volumes, node: target.id), leaving: group)
+    }
+
+    private func send(
+        _ action: VolumeRequest.Action,
+        _ group: [VolumeReport],
+        to target: String,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws {
+        if let problem = group.lazy.compactMap({ $0.problem(now: context.clock.unixSeconds) }).first {
+            throw AppError(.failedPrecondition, problem)
+        }
+        // Send one request to each node that holds a primary. There is normally one such node, but a deploy or a network
+        // partition can leave related volumes on different nodes.
+        let sources = Dictionary(grouping: group) { $0.primary?.node ?? "" }.filter { $0.key != target }
+        guard !sources.isEmpty else {
+            throw AppError(.failedPrecondition, "\(target) has the primary of volume \(group[0].volume)")
+        }
+        for (source, reports) in sources.sorted(by: { $0.key < $1.key }) {
+            try await perform(action, reports.map(\.volume), on: source, progress)
+        }
+    }
+
+    private func target(
+        _ requested: String?,
+        for slots: [Slot],
+        using volumes: [VolumeID],
+        of desired: DesiredApp?,
+        leaving: Set<String>
+    ) async throws -> NodeView {
+        if let requested { _ = try await availableNode(requested) }
+        let nodes = await context.nodes()
+        var input = context.scheduler.input(for: desired?.app.name ?? "", nodes: nodes)
+        let reason = requested.flatMap { input.reasons[$0] }
+        input.markUnavailable { node in requested.map { $0 != node.id } ?? leaving.contains(node.id) }
+        // A stopped service has no slots, but must be able to start on the new node.
+        let services = requested == nil ? volumes.flatMap { desired?.app.services(using: $0) ?? [] } : []
+        let fits = services.reduce(input.nodes) { Placement.candidates(for: $1, among: $0) }.filter {
+            desired?.fit(slots, on: $0, input, ignoringConstraints: requested != nil) ?? true
+        }
+        let best = fits.min { (input.load?[$0.id]?.slots ?? 0, $0.id) < (input.load?[$1.id]?.slots ?? 0, $1.id) }
+        if let view = nodes.first(where: { $0.id == best?.id }) { return view }
+        let replicas = slots.map(\.id.description).joined(separator: ", ")
+        guard let requested else {
+            throw AppError(
+                .failedPrecondition,
+                replicas.isEmpty ? "no other node can take volume \(volumes[0])" : "no other node can run \(replicas)"
+            )
+        }
+        throw AppError(.failedPrecondition, reason ?? "\(requested) has no room for \(replicas)")
+    }
+
+    // MARK: Replacing the primary
+
+    /// Makes a node's copy or diverged data the primary of a group of volumes.
+    ///
+    /// - Parameters:
+    ///   - node: nil picks the reachable node with the newest data.
+    ///   - isConfirmed: false only throws an error that says what would be lost.
+    package func promote(_ name: String, on node: String?, isConfirmed: Bool) async throws -> Outcome {
+        let all = try await group(named: name)
+        let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
+        let first = all.first { $0.condition != .ready } ?? all[0]
+        let newest = first.condition == .conflict ? nil : first.others.first { available.contains($0.node) }?.node
+        guard let node = node ?? newest else {
+            let problem = first.condition == .conflict ? first.problem(now: context.clock.unixSeconds) : nil
+            throw AppError(
+                .failedPrecondition,
+                problem ?? "no reachable node has a copy of volume \(first.volume) (see: sctl volumes list)"
+            )
+        }
+        let group = all.filter { $0.condition != .ready || $0.primary?.node != node }
+        guard !group.isEmpty else {
+            throw AppError(.alreadyExists, "\(node) already has the primary of volume \(first.volume)")
+        }
+        let losses = try group.map { report in
+            guard let holder = report.holders.first(where: { $0.node == node }) else {
+                throw AppError(.notFound, "\(node) has no copy of volume \(report.volume) (see: sctl volumes list)")
+            }
+            let source = VolumeReport.describe(holder, now: context.clock.unixSeconds)
+            let time = holder.status.updatedAt.map { " after \(WallClock.rfc3339($0))" } ?? ""
+            return
+                "volume \(report.volume) continues from \(source), without anything that was written on other nodes\(time)"
+        }
+        return try await replacePrimary(of: group, by: .promote, on: node, losses: losses, isConfirmed: isConfirmed)
+    }
+
+    /// Replaces the selected volumes with empty ones. If some of them have no usable primary, only those are replaced.
+    ///
+    /// - Parameter node: where to create the empty volumes; nil keeps the primary's node if it is reachable.
+    /// - Parameter isConfirmed: if false, only throws an error that says which data would be lost.
+    package func reset(_ name: String, on node: String?, isConfirmed: Bool) async throws -> Outcome {
+        let named = try await reports(named: name)
+        let broken = named.filter { $0.condition != .ready }
+        let reports = broken.isEmpty ? named : broken
+        _ = try await group(named: name)
+        let losses = reports.map { "volume \($0.volume) starts empty, without any of its data" }
+        let home = reports[0].condition == .unreachable ? nil : reports[0].primary?.node
+        var chosen = node ?? home
+        if chosen == nil {
+            let desired = context.cache.current.apps[reports[0].volume.app]
+            let slots = desired?.slots(using: reports.map(\.volume)) ?? []
+            chosen = try await target(nil, for: slots, using: reports.map(\.volume), of: desired, leaving: []).id
+        }
+        return try await replacePrimary(
+            of: reports,
+            by: .reset,
+            on: chosen ?? "",
+            losses: losses,
+            isConfirmed: isConfirmed
+        )
+    }
+
+    /// Makes data in the trash the primary of its volume.
+    ///
+    /// - Parameter item: the id of an item in the trash; nil takes the volume's newest item.
+    package func undelete(_ name: String, item: String?, isConfirmed: Bool) async throws -> Outcome {
+        guard let volume = VolumeID(name),
+            let (node, found) = context.store.trashedVolumes().first(where: {
+                $0.item.status.volume == volume && item ?? $0.item.id == $0.item.id
+            })
+        else { throw AppError(.notFound, "the trash has no such data of \"\(name)\" (see: sctl volumes list --trash)") }
+        try checkAccess(to: [volume])
+        await context.dispatcher.catchUp(volume.app)
+        let catalog = context.cache.volumeCatalog(of: volume.app)
+        let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
+        let report = VolumeReport(
+            volume,
+            catalog: catalog,
+            holders: context.store.volumes(of: volume.app),
+            available: available,
+            store: context.store
+        )
+        let time = WallClock.rfc3339(found.status.updatedAt ?? found.time)
+        let losses =
+            catalog.exists(volume)
+            ? ["volume \(volume) goes back to its data of \(time), without anything that was written later"] : []
+        return try await replacePrimary(
+            of: [report],
+            by: .undelete(item: found.id),
+            on: node,
+            losses: losses,
+            isConfirmed: isConfirmed
+        )
+    }
+
+    private func replacePrimary(
+        of reports: [VolumeReport],
+        by action: VolumeRequest.Action,
+        on node: String,
+        losses: [String],
+        isConfirmed: Bool
+    ) async throws -> Outcome {
+        for report in reports where report.condition == .ready && report.primary?.hasData == true {
+            try checkUnused(report.volume)
+        }
+        _ = try await availableNode(node)
+        guard isConfirmed || losses.isEmpty else {
+            throw AppError(
+                .failedPrecondition,
+                "this can lose data: \(losses.joined(separator: "; ")). To go ahead, add --yes"
+            )
+        }
+        let volumes = reports.map(\.volume)
+        try await perform(action, volumes, on: node) { _ in }
+        for loss in losses { context.events.add(volumes[0].app, loss) }
+        return try await start(Outcome(volumes: volumes, node: node, notes: losses), leaving: reports)
+    }
+
+    // MARK: Create, rename, delete
+
+    /// Creates an empty volume named `name` on `node`, or on this node if `node` is nil.
+    package func create(_ name: String, on node: String?) async throws -> Outcome {
+        let volume = try Self.newName(name)
+        try checkAccess(to: [volume])
+        await context.dispatcher.catchUp(volume.app)
+        try await perform(.create, [volume], on: node ?? context.node.id) { _ in }
+        return Outcome(volumes: [volume], node: node ?? context.node.id)
+    }
+
+    /// Renames a volume that no replica is using.
+    ///
+    /// - Parameter newName: a full name in the same app, or just its last part for a shared volume.
+    package func rename(_ name: String, to newName: String) async throws -> Outcome {
+        let report = try await report(named: name)
+        let target = VolumeID(newName).flatMap { $0.isOfImage ? $0 : nil }
+        let renamed = try target ?? Self.newName(newName.contains(".") ? newName : "\(report.volume.app).\(newName)")
+        guard renamed.app == report.volume.app else {
+            throw AppError(.invalidArgument, "a volume cannot change its app; use sctl volumes backup and restore")
+        }
+        guard report.condition == .ready, let node = report.primary?.node else {
+            throw AppError(.failedPrecondition, report.problem(now: context.clock.unixSeconds) ?? "")
+        }
+        try checkUnused(report.volume)
+        try await perform(.rename(to: renamed), [report.volume], on: node) { _ in }
+        return Outcome(volumes: [renamed], node: node)
+    }
+
+    /// Moves a volume's data to the trash.
+    ///
+    /// - Parameter node: nil deletes the volume with all of its copies. Otherwise only that node's data is deleted.
+    /// - Returns: one outcome for each node.
+    package func delete(_ name: String, on node: String?) async throws -> [Outcome] {
+        let report = try await report(named: name)
+        let volume = report.volume
+        guard volume.description == name else {
+            throw AppError(.invalidArgument, "name the volume to delete: \(volume)")
+        }
+        if node == nil, report.condition == .conflict {
+            throw AppError(.failedPrecondition, report.problem(now: context.clock.unixSeconds) ?? "")
+        }
+        var home = report.primary?.node
+        // Decide whether this deletes the whole volume or only one copy. If the primary's node has lost the primary and
+        // holds only a copy or diverged data, deleting that data does not delete the volume.
+        let deletesVolume = node == nil || node == home && !report.others.contains { $0.node == node }
+        if deletesVolume { try checkUnused(volume) }
+        if node == nil, report.condition == .unreachable, home.map(context.store.isForgotten) == true {
+            // The primary's node was removed with `sctl cluster forget` and cannot perform the delete. Create an empty
+            // primary on this node, so that the volume can be deleted here.
+            try await perform(.reset, [volume], on: context.node.id) { _ in }
+            home = context.node.id
+        }
+        let nodes = node.map { [$0] } ?? [home].compactMap { $0 } + report.others.map(\.node).filter { $0 != home }
+        for node in nodes { _ = try await availableNode(node) }
+        for node in nodes { try await perform(.delete, [volume], on: node) { _ in } }
+        return nodes.map { Outcome(volumes: [volume], node: $0) }
+    }
+
+    // MARK: Shared steps
+
+    /// The reports of the volumes that `name` selects, plus all volumes that must stay on the same node as those.
+    private func group(named name: String) async throws -> [VolumeReport] {
+        let named = try await reports(named: name).map(\.volume)
+        let desired = context.cache.current.apps[named[0].app]
+        let used = named.filter { desired?.app.services(using: $0).isEmpty == false }
+        let wanted = used.isEmpty ? named : used
+        let group = Set(desired?.volumes(tiedTo: wanted[0]) ?? []).union([wanted[0]])
+        guard group.isSuperset(of: wanted) else { throw ambiguous(name, wanted) }
+        try checkAccess(to: group.sorted())
+        return context.cache.volumeReports(of: named[0].app, nodes: await context.nodes()).filter {
+            group.contains($0.volume)
+        }
+    }
+
+    private func ambiguous(_ name: String, _ volumes: [VolumeID]) -> AppError {
+        let names = volumes.prefix(10).map(\.description).joined(separator: ", ")
+        return AppError(.invalidArgument, "\(name) has several volumes; name one of them: \(names)")
+    }
+
+    private static func newName(_ name: String) throws -> VolumeID {
+        guard let volume = VolumeID(name), !volume.isOfImage else {
+            throw AppError(
+                .invalidArgument,
+                "invalid volume name \"\(name)\": write it as APP.VOLUME, with letters, digits and hyphens"
+            )
+        }
+        return volume
+    }
+
+    /// Throws if the user may not access the volumes' app, or if any node has marked one of the volumes as admin-only. The
+    /// node that performs the action checks its own copy again.
+    package func checkAccess(to volumes: [VolumeID]) throws {
+        guard let app = volumes.first?.app else { return }
+        let requester = Requester.current
+        try requester.checkAccess(to: App(name: app))
+        try requester.checkAccess(toExisting: context.cache.current.apps[app])
+        for holder in context.store.volumes(of: app) where volumes.contains(holder.id) {
+            try holder.status.checkAccess(by: requester)
+        }
+    }
+
+    /// Throws if any replica in the app's desired state mounts the volume.
+    package func checkUnused(_ volume: VolumeID) throws {
+        guard let replica = context.cache.current.apps[volume.app]?.replicas(using: volume).first else { return }
+        throw AppError(
+            .failedPrecondition,
+            "volume \(volume) is in use by \(replica). Stop it first: sctl apps stop \(replica.app).\(replica.service)"
+        )
+    }
+
+    private func availableNode(_ name: String) async throws -> NodeView {
+        guard let view = await context.nodes().first(where: { $0.id == name }) else {
+            throw AppError(.notFound, "there is no node \(name)")
+        }
+        guard view.isAvailable else { throw AppError(.unavailable, view.standing) }
+        return view
+    }
+
+    func perform(
+        _ action: VolumeRequest.Action,
+        _ volumes: [VolumeID],
+        on node: String,
+        _ progress: @escaping VolumeProgressHandler
+    ) async throws {
+        let app = volumes[0].app
+        let request = VolumeRequest(action, volumes, known: context.cache.volumeCatalog(of: app))
+        do {
+            let entries = try await context.agent(of: try await availableNode(node)).perform(request, progress)
+            try? await context.store.take(entries)
+            context.cache.refresh(app)
+        } catch {
+            throw AppError(of: error)
+        }
+    }
+
+    /// After volumes have changed nodes, waits until their replicas run on `outcome.node` and are removed from the old
+    /// nodes.
+    ///
+    /// - Parameter reports: the volumes' reports from before the change, which name the old nodes.
+    private func start(_ outcome: Outcome, leaving reports: [VolumeReport]) async throws -> Outcome {
+        let app = outcome.volumes[0].app
+        guard let desired = context.cache.current.apps[app], let records = context.store.records(of: app) else {
+            return outcome
+        }
+        let slots = desired.slots(using: outcome.volumes)
+        let nodes = Set(reports.compactMap(\.primary?.node) + [outcome.node])
+        let result = await context.dispatcher.apply(records, AppPlan(from: nil, to: desired), on: nodes, .noticed) {
+            _ in
+        }
+        if let error = SlotFailure.error(
+            result.failures.filter { failure in slots.contains { $0.id == failure.id } },
+            withLog: true
+        ) {
+            throw AppError(error.code, "volume \(outcome.volumes[0]) is on \(outcome.node) now, but \(error.message)")
+        }
+        var outcome = outcome
+        let node = await context.nodes().filter { $0.id == outcome.node }.map { Node(id: $0.id, labels: $0.labels) }
+        for service in Set(
+            slots.filter { Placement.candidates(for: $0.service, among: node).isEmpty }.map(\.id.service)
+        ).sorted() {
+            outcome.notes.append(
+                "the app file does not allow \(app).\(service) on \(outcome.node); update the file to match"
+            )
+        }
+        return outcome
+    }
+}
+
+extension DesiredApp {
+    /// The replicas that mount any of these volumes.
+    func slots(using volumes: [VolumeID]) -> [Slot] {
+        let placed = placed
+        return volumeUsers.filter { $0.volumes.contains(where: volumes.contains) }
+            .compactMap { user in placed.service(of: user.replica).map { Slot(id: user.replica, service: $0) } }
+    }
+
+    /// Whether a node has room for these replicas of the app, in addition to the others that it runs.
+    fileprivate func fit(_ slots: [Slot], on node: Node, _ input: PlacementInput, ignoringConstraints: Bool) -> Bool {
+        var input = input
+        input.markUnavailable { $0.id != node.id }
+        input.homes = [:]
+        var trial = self
+        for slot in slots { trial.assignment[slot.id] = nil }
+        return slots.allSatisfy { slot in
+            var service = slot.service
+            service.volumes = []
+            if ignoringConstraints {
+                service.node = nil
+                service.placementPreference?.nodeIDs = []
+                service.placementPreference?.labels = [:]
+            }
+            trial.assignment[slot.id] = trial.nodes(for: [slot.id], of: service, input)[slot.id]
+            return trial.assignment[slot.id] == node.id
+        }
+    }
+}

@@ -1,0 +1,96 @@
+package import NIOCore
+package import StellarCore
+
+/// One call that ``VolumeUploader`` makes to the receiving node. The receiver derives all arguments and paths from it.
+///
+/// Unchanged files in the staging directory are hard links to the receiver's existing copy. To keep that copy intact, no step
+/// changes the contents or attributes of such a file: it is replaced instead.
+package enum TransferStep: String, Sendable, CaseIterable {
+    /// Lists the files of the existing copy that have several names.
+    case listLinked
+    /// First pass: copies the listed files, sending their differences from the existing copy.
+    case copyChanged
+    /// First pass: links the other files to the existing copy if their size and modification time match, or else copies them.
+    case copyRest
+    /// Like ``copyRest``, but compares checksums.
+    case copyRestByChecksum
+    /// Writes the staged data to disk, and lists its large files that have only one name.
+    case flush
+    /// Final pass: updates the listed files in place. They must be among those that ``flush`` listed.
+    case overwrite
+    /// Final pass: replaces the listed files.
+    case replace
+    /// Final pass: adds and deletes files and links, and sets the attributes of directories.
+    case finish
+
+    /// The options for rsync on both sides. They need rsync 3.2 or later.
+    var options: [String] {
+        // Links, hard links, owners, devices, times, modes, ACLs, extended attributes and sparse files.
+        let common = ["-lHogDtpAXS", "--numeric-ids", "--modify-window=-1", "--force"]
+        let listed = ["--relative", "--dirs", "--ignore-times"]
+        switch self {
+        case .copyChanged, .replace: return common + listed
+        case .overwrite: return common + listed + ["--inplace"]
+        case .copyRest: return common + ["--recursive", "--ignore-existing"]
+        case .copyRestByChecksum: return common + ["--recursive", "--ignore-existing", "--checksum"]
+        case .finish: return common + ["--recursive", "--delete"]
+        case .listLinked, .flush: return []
+        }
+    }
+
+    /// Whether rsync succeeded. While the data changes, files may shrink (status 23) or vanish (24).
+    func accepts(status: Int32) -> Bool {
+        status == 0 || [.copyChanged, .copyRest, .copyRestByChecksum].contains(self) && [23, 24].contains(status)
+    }
+}
+
+/// Returns the next bytes of a stream, or nil at its end.
+package typealias ByteSource = @Sendable () async throws -> ByteBuffer?
+package typealias ByteSink = @Sendable (ByteBuffer) async throws -> Void
+
+/// The receiving side of one transfer of one volume.
+package protocol TransferReceiver: Sendable {
+    /// The token of the transfer that wrote the receiver's existing copy. Empty if that is unknown, nil if it has no copy.
+    func snapshot() async throws -> String?
+    /// Runs a step. A list is sent to `output` as paths that each end with a zero byte.
+    func run(_ step: TransferStep, input: @escaping ByteSource, output: @escaping ByteSink) async throws
+}
+
+extension VolumeFolders {
+    /// Runs a step of a transfer on the receiving node.
+    package func receive(
+        _ step: TransferStep,
+        of id: VolumeID,
+        token: String,
+        input: @escaping ByteSource,
+        output: @escaping ByteSink
+    ) async throws {
+        let copy = data(id)
+        let (target, hasCopy) = try await Self.blocking { (try stage(id, token: token), Self.isDirectory(copy)) }
+        var options = step.options
+        switch step {
+        case .listLinked: return try await list(in: copy, ["-links", "+1"], output)
+        case .flush:
+            try await Self.blocking { try Self.flush(target) }
+            return try await list(in: target, ["-links", "1", "-size", "+1M"], output)
+        case .copyChanged: if hasCopy { options += ["--copy-dest", copy] }
+        case .copyRest, .copyRestByChecksum: if hasCopy { options += ["--link-dest", copy] }
+        case .overwrite, .replace, .finish: break
+        }
+        // -e lists the client's protocol features, here those of rsync 3.2 without incremental recursion.
+        let arguments = ["--server", "-e.LsfxCIvu"] + options + [".", "\(target)/"]
+        let pipes = try await HostProgram.Pipes()
+        defer { pipes.close() }
+        async let end = HostProgram.run("rsync", arguments, pipes: pipes)
+        // If the input fails, rsync sees its end and reports the error.
+        async let _ = try? pipes.feed(input)
+        while let bytes = try await pipes.output.next() { try await output(bytes) }
+        let result = try await end
+        guard step.accepts(status: result.status) else { throw SpecError(description: result.reason) }
+    }
+
+    private func list(in folder: String, _ tests: [String], _ output: ByteSink) async throws {
+        let end = try await HostProgram.read("find", [folder, "-type", "f"] + tests + ["-printf", "%P\\0"], output)
+        guard end.status == 0 else { throw SpecError(description: end.reason) }
+    }
+}

@@ -1,0 +1,126 @@
+package import StellarCore
+package import StellarStore
+
+/// A record that says which node has the primary of a volume: the only copy that replicas may use.
+///
+/// Claims are never changed or deleted. A later claim supersedes an earlier one (see ``VolumeCatalog``), so the order in which
+/// nodes receive them does not matter.
+package struct VolumeClaim: StoredValue {
+    package var volume: VolumeID
+    /// Identifies one history of the data. A volume gets a new id when it is created, promoted or reset. Data with another
+    /// id may contain writes that the primary lacks.
+    package var id: String
+    /// Counts the times that an operator replaced or deleted the primary. A higher epoch supersedes all lower ones.
+    package var epoch: UInt32
+    /// 0 until the node has created the volume. After that, the generation increases with each move and each restore.
+    package var generation: UInt32
+    /// The node that has the volume's primary; nil if the volume was deleted.
+    package var node: String?
+    /// For generation 0: the disk that may create the volume. A node that was reinstalled has another disk id, so it cannot
+    /// create the volume a second time. nil if the node had not published its disk id yet.
+    package var disk: String?
+    /// After a move, identifies the copy on ``node`` that has the complete data; see ``VolumeStatus/snapshot``.
+    package var snapshot: String?
+    /// The volume's new name, if this claim records a rename. The volume then counts as deleted under its old name.
+    package var renamedTo: VolumeID?
+
+    package init(volume: VolumeID, id: String, epoch: UInt32, generation: UInt32, node: String?) {
+        self.volume = volume
+        self.id = id
+        self.epoch = epoch
+        self.generation = generation
+        self.node = node
+    }
+
+    /// Whether the volume has been created, and may therefore contain data.
+    package var hasData: Bool { node != nil && generation > 0 }
+
+    /// The claim that succeeds this one after a move to `node` or a restore: the same id and epoch, and the next generation.
+    package func next(on node: String, snapshot: String? = nil) -> VolumeClaim {
+        var next = VolumeClaim(volume: volume, id: id, epoch: epoch, generation: generation &+ 1, node: node)
+        next.snapshot = snapshot
+        return next
+    }
+
+    package func supersedes(_ other: VolumeClaim) -> Bool {
+        epoch > other.epoch || epoch == other.epoch && id == other.id && generation > other.generation
+    }
+
+    /// The key in ``Tables/volumeClaims``. It contains a hash of the claim, so that two claims never overwrite each other.
+    var key: NestedKey<String> {
+        NestedKey("\(volume)", "\(epoch)-\(generation)-\(fingerprint(of: String(decoding: encoded, as: UTF8.self)))")
+    }
+
+    package var write: StoreChange { Tables.volumeClaims.put(self, at: key) }
+}
+
+/// The current claims of each volume, meaning those that no other claim supersedes.
+///
+/// A volume normally has one current claim. It has several if it was created or promoted on both sides of a network
+/// partition. If more than one of those claims has data, the volume has no primary until an operator chooses one.
+package struct VolumeCatalog: Sendable, Hashable {
+    private var current: [VolumeID: [VolumeClaim]] = [:]
+
+    package init(_ claims: some Sequence<VolumeClaim> = []) { add(claims) }
+
+    package mutating func add(_ claims: some Sequence<VolumeClaim>) {
+        for claim in claims where isNew(claim) {
+            let kept = self.claims(of: claim.volume).filter { !claim.supersedes($0) }
+            current[claim.volume] = kept.isEmpty ? [claim] : (kept + [claim]).sorted { $0.key.child < $1.key.child }
+        }
+    }
+
+    /// Whether adding the claim would change the catalog.
+    package func isNew(_ claim: VolumeClaim) -> Bool {
+        !claims(of: claim.volume).contains { $0 == claim || $0.supersedes(claim) }
+    }
+
+    /// All volumes, including deleted ones, sorted.
+    package var volumes: [VolumeID] { current.keys.sorted() }
+    package var claims: [VolumeClaim] { volumes.flatMap(claims(of:)) }
+    package func claims(of volume: VolumeID) -> [VolumeClaim] { current[volume] ?? [] }
+    package func epoch(of volume: VolumeID) -> UInt32 { claims(of: volume).first?.epoch ?? 0 }
+
+    /// Whether the volume has a claim and was not deleted.
+    package func exists(_ volume: VolumeID) -> Bool { claims(of: volume).contains { $0.node != nil } }
+
+    /// The claim of the volume's primary; nil if the volume does not exist, or if several nodes claim it.
+    package func primary(of volume: VolumeID) -> VolumeClaim? {
+        let created = claims(of: volume).filter(\.hasData)
+        guard !created.isEmpty else { return claims(of: volume).first { $0.node != nil } }
+        return created.count == 1 ? created[0] : nil
+    }
+
+    /// The node of each volume that has a primary.
+    package var homes: [VolumeID: String] {
+        current.keys.reduce(into: [:]) { $0[$1] = primary(of: $1)?.node }
+    }
+}
+
+extension VolumeCatalog: Codable {
+    package init(from decoder: any Decoder) throws { self.init(try [VolumeClaim](from: decoder)) }
+    package func encode(to encoder: any Encoder) throws { try claims.encode(to: encoder) }
+}
+
+extension StorePort {
+    /// The volume claims in this node's copy of the store, for one app or (if nil) all apps. Prefer
+    /// ``LiveAppCache/volumeCatalog(of:)``, which also includes the claims embedded in app records.
+    package func volumeCatalog(of app: String?) -> VolumeCatalog {
+        VolumeCatalog(rows(in: Tables.volumeClaims, prefix: app.map { $0 + "." } ?? "").map(\.value))
+    }
+
+    /// The stored entries of an app's current claims.
+    package func volumeClaimEntries(of app: String) -> [StoreEntry] {
+        volumeCatalog(of: app).claims.compactMap { entry($0.key, in: Tables.volumeClaims) }
+    }
+}
+
+extension LiveAppCache {
+    /// The volume claims of one app, or of all apps. Includes the claims embedded in app records, because an app record can
+    /// reach this node before the separate claim records do.
+    package func volumeCatalog(of app: String? = nil) -> VolumeCatalog {
+        var catalog = store.volumeCatalog(of: app)
+        for (name, desired) in current.apps where app ?? name == name { catalog.add(desired.volumes.claims) }
+        return catalog
+    }
+}

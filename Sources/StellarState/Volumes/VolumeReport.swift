@@ -1,0 +1,154 @@
+package import StellarCore
+import StellarStore
+
+/// The state of one volume in the cluster, with explanations for `sctl ps`, `why`, `volumes list` and `cluster health`.
+package struct VolumeReport: Sendable {
+    package enum Condition: Sendable, Hashable {
+        /// The primary is on a reachable node, or that node is about to create it.
+        case ready
+        /// The node with the volume's primary is down, unreachable, or was removed with `sctl cluster forget`.
+        case unreachable
+        /// The primary's node is up but does not have the data. It was reinstalled, or its disk is not mounted.
+        case missing
+        /// Several nodes claim to have the volume's primary, typically after a network partition.
+        case conflict
+        /// The volume was deleted. Some nodes may still have copies.
+        case deleted
+    }
+
+    package let volume: VolumeID
+    package let claims: [VolumeClaim]
+    package let primary: VolumeClaim?
+    /// The nodes that have a primary, copy or diverged data of the volume, with the newest data first.
+    package let holders: [NodeVolume]
+    package let condition: Condition
+
+    /// Determines the condition of `volume` from its claims in `catalog` and the nodes' reports.
+    ///
+    /// - Parameter holders: the volume data that the nodes report. Entries for other volumes are ignored.
+    /// - Parameter available: the names of the nodes that are up.
+    package init(
+        _ volume: VolumeID,
+        catalog: VolumeCatalog,
+        holders: [NodeVolume],
+        available: Set<String>,
+        store: any StorePort
+    ) {
+        self.volume = volume
+        claims = catalog.claims(of: volume)
+        primary = catalog.primary(of: volume)
+        // Mark data from an older epoch as diverged here, because a node that is down cannot update its own volume status.
+        self.holders = holders.filter { $0.id == volume }.map { holder in
+            var holder = holder
+            if holder.status.claim.epoch < catalog.epoch(of: volume) { holder.status.role = .diverged }
+            return holder
+        }
+        guard let primary, let node = primary.node else {
+            condition = catalog.exists(volume) ? .conflict : .deleted
+            return
+        }
+        let isPresent =
+            primary.hasData
+            ? self.holders.contains { $0.node == node && $0.status.fulfils(primary) }
+            : primary.disk == nil || primary.disk == store.get(node, from: Tables.volumeDisks)
+        condition = !available.contains(node) ? .unreachable : isPresent ? .ready : .missing
+    }
+
+    /// The volume's data on all nodes, except for the primary itself.
+    package var others: [NodeVolume] { holders.filter { $0.node != primary?.node || $0.status.role != .primary } }
+
+    /// The copies made from the current primary, which a standby update may overwrite. Diverged data is excluded.
+    package var copies: [NodeVolume] {
+        others.filter { $0.status.role == .copy && $0.status.claim.id == primary?.id }
+    }
+
+    /// Says why replicas cannot use the volume, and what an operator can do; nil if they can use it.
+    ///
+    /// - Parameter now: seconds since 1970.
+    package func problem(now: Int64) -> String? {
+        let node = primary?.node ?? ""
+        switch condition {
+        case .ready: return nil
+        case .deleted:
+            guard let target = claims.lazy.compactMap(\.renamedTo).first else {
+                return "volume \(volume) was deleted. To bring it back: sctl volumes undelete \(volume)"
+            }
+            return "volume \(volume) was renamed to \(target). Use the new name in the app file"
+        case .conflict:
+            let nodes = claims.filter(\.hasData).compactMap(\.node).sorted().joined(separator: " and ")
+            return "volume \(volume) has different data on \(nodes), because both used it during a network partition. "
+                + "Choose one (the other is kept): sctl volumes promote \(volume) --node NODE"
+        case .unreachable:
+            return "volume \(volume) is on \(node), which is not reachable. " + choices("Wait for \(node)", now: now)
+        case .missing:
+            return "volume \(volume) is missing from the disk of \(node). "
+                + choices("If the disk is not mounted, mount it", now: now)
+        }
+    }
+
+    private func choices(_ wait: String, now: Int64) -> String {
+        let promotions = others.map { holder in
+            "Or use \(Self.describe(holder, now: now)): sctl volumes promote \(volume) --node \(holder.node). "
+        }
+        return "\(wait). \(promotions.joined())Or start with an empty volume: sctl volumes reset \(volume)"
+    }
+
+    /// Describes a node's copy or diverged data to the user, such as `the copy on ctr-01 (5 minutes old)`.
+    package static func describe(_ holder: NodeVolume, now: Int64) -> String {
+        let kind = holder.status.role == .copy ? "the copy" : "the diverged data"
+        return "\(kind) on \(holder.node)" + (age(of: holder.status, now: now).map { " (\($0) old)" } ?? "")
+    }
+
+    private static func age(of status: VolumeStatus, now: Int64) -> String? {
+        status.updatedAt.map { RelativeTime.format(.seconds(min(max(now &- $0, 1), 1 << 32))) }
+    }
+
+    /// Problems that do not stop replicas: diverged data, and standby copies that are missing or overdue.
+    ///
+    /// A copy is overdue when it has missed two updates, with a minute of slack.
+    package func warnings(standby: StandbyPolicy?, now: Int64) -> [String] {
+        guard condition == .ready else { return [] }
+        var warnings = others.filter { $0.status.role == .diverged }.map { holder in
+            "\(holder.node) has diverged data of volume \(volume), which may contain writes that the primary lacks. To save it: "
+                + "sctl volumes backup \(volume) --node \(holder.node). To delete it: sctl volumes delete \(volume) --node \(holder.node)"
+        }
+        guard let standby, let created = holders.first(where: { $0.node == primary?.node })?.status.createdAt else {
+            return warnings
+        }
+        let limit = now - 2 * standby.every.components.seconds - 60
+        let fresh = copies.count { $0.status.updatedAt ?? 0 >= limit }
+        guard fresh < standby.copies, created < limit else { return warnings }
+        let overdue = copies.dropFirst(fresh).map { "; \(Self.describe($0, now: now)) is overdue" }
+        warnings.append(
+            "volume \(volume) has \(fresh) of \(standby.copies) standby copies up to date\(overdue.joined())"
+        )
+        return warnings
+    }
+}
+
+extension LiveAppCache {
+    /// The volumes that the name of a volume, app, service or replica stands for. A volume wins over a service of the same name.
+    package func volumes(named name: String, among volumes: [VolumeID]) -> [VolumeID] {
+        if let volume = VolumeID(name), volumes.contains(volume) { return [volume] }
+        guard let selection = Selection(name) else { return [] }
+        let spec = current.apps[selection.app]?.app
+        return volumes.filter { volume in
+            guard volume.app == selection.app else { return false }
+            guard let service = selection.service else { return true }
+            if let replica = volume.replica { return selection.contains(replica) }
+            return spec?.services(using: volume).contains { $0.name == service } ?? false
+        }
+    }
+
+    /// A report for each volume that exists or has data on some node, sorted.
+    ///
+    /// - Parameter app: nil for all apps.
+    package func volumeReports(of app: String? = nil, nodes: [NodeView]) -> [VolumeReport] {
+        let catalog = volumeCatalog(of: app)
+        let holders = Dictionary(grouping: store.volumes(of: app), by: \.id)
+        let available = Set(nodes.filter(\.isAvailable).map(\.id))
+        return Set(catalog.volumes.filter(catalog.exists)).union(holders.keys).sorted().map {
+            VolumeReport($0, catalog: catalog, holders: holders[$0] ?? [], available: available, store: store)
+        }
+    }
+}

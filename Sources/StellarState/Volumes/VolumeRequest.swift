@@ -1,0 +1,127 @@
+package import StellarCore
+
+/// Asks a node to do something with the volumes on its disk.
+package struct VolumeRequest: StoredValue {
+    package enum Action: Sendable, Hashable, Codable {
+        // Actions that users request.
+
+        /// Creates empty volumes, which must not exist yet.
+        case create
+        /// Moves the node's data of the volumes to the node's trash. If that data is the primary, the volume itself is
+        /// deleted.
+        case delete
+        case rename(to: VolumeID)
+        /// Makes the node's copy or diverged data the volume's primary.
+        case promote
+        /// Replaces the volume's primary with an empty directory on the node.
+        case reset
+        /// Restores an item from the node's trash as the volume's primary.
+        case undelete(item: String)
+        /// Creates or updates copies on another node.
+        case copy(to: String)
+        /// Transfers the volumes' data to another node, which then holds their primaries.
+        case move(to: String)
+
+        // Internal actions, which the node with the primary sends to the target node of a copy or move.
+
+        /// Checks that the node's data may be replaced, and lets the transfer write to a staging directory.
+        case prepare(VolumeTransfer)
+        /// Replaces the node's copies with the staged data.
+        case commit(VolumeTransfer)
+        case discard(token: String)
+        /// Completes a move: the node turns its copies into primaries, as the claims in ``VolumeRequest/known`` specify.
+        case accept
+
+        /// Whether the action is a step of a transfer between nodes, which users may not request directly.
+        package var isInternal: Bool {
+            switch self {
+            case .prepare, .commit, .discard, .accept: true
+            case .create, .delete, .rename, .promote, .reset, .undelete, .copy, .move: false
+            }
+        }
+    }
+
+    package static let maximumVolumes = 1000
+
+    package var action: Action
+    /// The volumes to act on. They must all belong to the same app.
+    package var volumes: [VolumeID]
+    /// The volume claims that the sender knows for the app. They are included because the receiving node may not have them
+    /// all yet.
+    package var known: VolumeCatalog
+
+    package init(_ action: Action, _ volumes: [VolumeID], known: VolumeCatalog) {
+        self.action = action
+        self.volumes = volumes
+        self.known = known
+    }
+
+    /// Validates a request received from another node, and throws InvalidArgument if it is malformed.
+    ///
+    /// - Returns: the name of the app that the volumes belong to.
+    package func validatedApp() throws(Cause) -> String {
+        var named = volumes + known.volumes
+        var isValid = (1...Self.maximumVolumes).contains(volumes.count) && Set(volumes).count == volumes.count
+        switch action {
+        case .rename(let target):
+            named.append(target)
+            isValid = isValid && volumes.count == 1
+        case .undelete(let item): isValid = isValid && volumes.count == 1 && VolumeTransfer.isToken(item)
+        case .discard(let token): isValid = isValid && VolumeTransfer.isToken(token)
+        case .prepare(let transfer), .commit(let transfer):
+            isValid =
+                isValid && VolumeTransfer.isToken(transfer.token) && transfer.copies.map(\.volume) == volumes
+                && transfer.copies.allSatisfy { $0.role == .copy && $0.handover.isEmpty }
+        case .create, .delete, .promote, .reset, .copy, .move, .accept: break
+        }
+        guard isValid, Set(named.map(\.app)).count == 1 else { throw Cause(.invalidArgument, "invalid volume request") }
+        return volumes[0].app
+    }
+}
+
+/// One transfer of a group of volumes to another node, which creates or updates that node's copies.
+package struct VolumeTransfer: Sendable, Hashable, Codable {
+    /// A random number that names the staging directories.
+    package var token: String
+    /// The status that the target node records for each copy when the transfer is committed.
+    package var copies: [VolumeStatus]
+
+    package init(token: String, copies: [VolumeStatus]) {
+        self.token = token
+        self.copies = copies
+    }
+
+    /// Whether a text is 16 hexadecimal digits, and therefore safe to use in a path.
+    package static func isToken(_ text: String) -> Bool {
+        text.utf8.count == 16 && text.utf8.allSatisfy { "0123456789abcdef".utf8.contains($0) }
+    }
+}
+
+/// A progress report of a copy or move.
+package struct VolumeProgress: StoredValue {
+    package enum Step: String, Sendable, Hashable, Codable, CaseIterable {
+        /// The target node is pulling the images of the replicas that use the volumes.
+        case pulling
+        /// The data is being copied while the replicas run.
+        case copying
+        case stopping
+        /// The last changes are being copied while the replicas are stopped or frozen.
+        case finishing
+        /// All data of ``VolumeProgress/volume`` is on the target.
+        case copied
+        case starting
+    }
+
+    package var step: Step
+    package var volume: VolumeID?
+    /// The number of bytes of the volume that were sent so far.
+    package var bytes: UInt64
+
+    package init(_ step: Step, volume: VolumeID? = nil, bytes: UInt64 = 0) {
+        self.step = step
+        self.volume = volume
+        self.bytes = bytes
+    }
+}
+
+package typealias VolumeProgressHandler = @Sendable (VolumeProgress) -> Void

@@ -1,0 +1,108 @@
+package import StellarCore
+import StellarStore
+
+/// Describes the data that one node has of a volume. It is stored on disk beside the data, and the node publishes it in the
+/// store. Times are in seconds since 1970.
+package struct VolumeStatus: StoredValue {
+    package enum Role: String, Sendable, Hashable, Codable {
+        /// The authoritative data, which replicas may use as long as its claim is not superseded.
+        case primary
+        /// An earlier state of the primary. A newer copy may replace it.
+        case copy
+        /// The data may contain writes that the primary lacks. Only an operator can replace or delete it.
+        case diverged
+    }
+
+    /// The claim under which the data was last written.
+    package var claim: VolumeClaim
+    package var role: Role
+    /// When the volume was created.
+    package var createdAt: Int64
+    /// For a copy or diverged data: the time up to which it contains the volume's writes. nil for a primary.
+    package var updatedAt: Int64?
+    /// For a copy: the ``VolumeTransfer/token`` of the transfer that wrote it.
+    package var snapshot: String?
+    /// Counts the copies made from the primary. If the primary's disk is restored from an old disk image, its number is
+    /// lower than that of the copies, and the primary must not overwrite them.
+    package var sequence: UInt64 = 0
+    /// For a copy: its size in bytes.
+    package var size: UInt64?
+    /// The claims that transfer this node's primaries to another node in a move. They are saved on disk here before they are
+    /// published, so that this node does not use the data as a primary again after a crash.
+    package var handover: [VolumeClaim] = []
+    /// Whether a service that requires the admin role has used the volume. The flag remains set after the app is deleted.
+    package var needsAdmin = false
+
+    package init(claim: VolumeClaim, role: Role, createdAt: Int64) {
+        self.claim = claim
+        self.role = role
+        self.createdAt = createdAt
+    }
+
+    package var volume: VolumeID { claim.volume }
+
+    /// Throws if the volume is marked as admin-only and `requester`, the calling client, is not an admin.
+    package func checkAccess(by requester: Requester) throws(Cause) {
+        guard needsAdmin else { return }
+        try requester.requireAdmin(because: "volume \(volume) has the data of a privileged service")
+    }
+
+    /// Whether this is the data that `claim` names as the primary: either already the primary, or the copy that a move hands
+    /// over to.
+    package func fulfils(_ claim: VolumeClaim) -> Bool {
+        switch role {
+        case .primary: self.claim == claim
+        case .copy: snapshot != nil && claim.node.map { self.claim.next(on: $0, snapshot: snapshot) } == claim
+        case .diverged: false
+        }
+    }
+}
+
+/// Volume data in a node's trash, after it was replaced, moved away or deleted. It can be restored until ``retention``
+/// expires.
+package struct TrashedVolume: StoredValue {
+    package enum Reason: String, Sendable, Hashable, Codable {
+        case deleted, replaced, moved
+    }
+
+    /// How long data stays in the trash, unless the disk is nearly full.
+    package static let retention = Duration.seconds(86_400)
+
+    /// The id of this trash item: 16 hexadecimal digits.
+    package var id: String
+    package var status: VolumeStatus
+    package var reason: Reason
+    /// When the data was moved to the trash, in seconds since 1970.
+    package var time: Int64
+
+    package init(id: String, status: VolumeStatus, reason: Reason, time: Int64) {
+        self.id = id
+        self.status = status
+        self.reason = reason
+        self.time = time
+    }
+}
+
+/// The primary, copy or diverged data that one node holds of a volume.
+package struct NodeVolume: Sendable, Hashable {
+    package var node: String
+    package var status: VolumeStatus
+
+    package var id: VolumeID { status.volume }
+}
+
+extension StorePort {
+    /// The primaries, copies and diverged data on all nodes, for one app or (if nil) all apps. Sorted by volume, then newest
+    /// first.
+    package func volumes(of app: String? = nil) -> [NodeVolume] {
+        let entries = entries(in: Tables.volumes).filter { app == nil || Tables.volumes.key(of: $0)?.child.app == app }
+        return entries.compactMap(Tables.volumes.row).map { NodeVolume(node: $0.key.parent, status: $0.value) }
+            .sorted { ($0.id, $1.status.updatedAt ?? .max, $0.node) < ($1.id, $0.status.updatedAt ?? .max, $1.node) }
+    }
+
+    /// The trash of all nodes, newest first.
+    package func trashedVolumes() -> [(node: String, item: TrashedVolume)] {
+        rows(in: Tables.volumeTrash).map { (node: $0.key.parent, item: $0.value) }
+            .sorted { ($0.item.time, $0.item.id) > ($1.item.time, $1.item.id) }
+    }
+}

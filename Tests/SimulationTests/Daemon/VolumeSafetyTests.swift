@@ -1,0 +1,222 @@
+import StellarCore
+import StellarState
+import Testing
+
+@testable import StellarOrchestrator
+@testable import StellarSimulator
+
+/// Ways in which a database could start on empty or older data. The simulator also checks every write in these tests.
+struct VolumeSafetyTests {
+    @Test func aDeployOrRollbackDoesNotStartOnACopy() async throws {
+        try await DatabaseCluster.with(DatabaseCluster.shop { $0.node = "n1" }) { test in
+            test.deploy(DatabaseCluster.shop())
+            test.move(to: "n0")
+            test.run(.copy("shop.data", to: "n1"))
+            test.wait(5)
+            test.deploy(DatabaseCluster.shop { $0.node = "n1" }, refusal: "sctl volumes move shop.data --to n1")
+            test.run(refusal: "sctl volumes move shop.data --to n1") { try await $0.rollback("shop", to: "") { _ in } }
+            test.expect(test.running, ["shop.db.0 on n0"])
+            test.expect(test.roles, ["primary", "copy", "none"])
+        }
+    }
+
+    @Test(arguments: Volume.Scope.allCases) func aRenumberedReplicaGetsItsDataBack(scope: Volume.Scope) async throws {
+        try await DatabaseCluster.with(DatabaseCluster.shop { $0.volumes = [] }) { test in
+            var app = DatabaseCluster.shop { $0.volumes = [] }
+            app.services[0].process.args = ["2"]
+            test.deploy(app)
+            test.expect(test.running.joined(), contains: "shop.db.1")
+            test.deploy(DatabaseCluster.shop { $0.volumes[0].scope = scope })
+            test.run(.stop("shop"))
+            test.run(.start("shop"))
+            test.expect(test.running.count, 1)
+            test.expect(test.cluster.volumeLedger.branches.count, 1)
+        }
+    }
+
+    @Test func aReinstalledNodeWaitsAndDoesNotOverwriteTheCopy() async throws {
+        try await DatabaseCluster.with { test in
+            test.run(.copy("shop.data", to: "n1"))
+            let copied = test.writes(on: 1)
+            test.cluster.loseVolumes(of: 0)
+            test.wait(1)
+            test.cluster.replaceDisk(0, withCopy: false)
+            test.cluster.restart(0)
+            test.wait(60)
+            test.expect(test.running, [])
+            test.expect(test.reason(on: 0), contains: "sctl volumes promote shop.data --node n1")
+            test.run(.copy("shop.data", to: "n1"), refusal: "missing from the disk of n0")
+            test.run(refusal: "add --yes") { _ = try await $0.volumes.promote("shop", on: nil, isConfirmed: false) }
+            test.expect(test.writes(on: 1), copied)
+            test.run(.promote("shop.data", node: nil))
+            test.expect(test.running, ["shop.db.0 on n1"])
+            test.expect(test.writes(on: 1) > copied, true)
+        }
+    }
+
+    @Test func aReplicaWaitsForItsDiskToBeMounted() async throws {
+        try await DatabaseCluster.with { test in
+            test.cluster.unmountVolumes(of: 0)
+            test.cluster.restart(0)
+            test.wait(60)
+            test.expect(test.running, [])
+            test.expect(test.reason(on: 0), contains: "mount it")
+            test.cluster.mountVolumes(of: 0)
+            test.cluster.restart(0)
+            test.wait(30)
+            test.expect(test.running, ["shop.db.0 on n0"])
+        }
+    }
+
+    @Test func divergedDataIsKeptAndNotOverwritten() async throws {
+        try await DatabaseCluster.with { test in
+            test.run(.copy("shop.data", to: "n1"))
+            test.cluster.cutOff(0)
+            test.wait(60)
+            test.run(.promote("shop.data", node: "n1"))
+            test.expect(test.running, ["shop.db.0 on n0", "shop.db.0 on n1"])
+            test.cluster.reconnect()
+            test.wait(60)
+            test.expect(test.running, ["shop.db.0 on n1"])
+            test.run(.copy("shop.data", to: "n0"), refusal: "that the primary may lack")
+            test.move(to: "n0", refusal: "that the primary may lack")
+            test.expect(test.roles, ["diverged", "primary", "none"])
+            test.run(.delete("shop.data", node: "n0"))
+            test.move(to: "n0")
+            test.expect(test.running, ["shop.db.0 on n0"])
+        }
+    }
+
+    @Test func forgettingANodeDoesNotPromoteACopy() async throws {
+        try await DatabaseCluster.with { test in
+            test.run(.copy("shop.data", to: "n1"))
+            test.cluster.powerOff(0)
+            test.wait(60)
+            test.run { _ = try await $0.context.store.write([Tables.nodeInfo.put(nil, at: "n0")]) }
+            test.wait(120)
+            test.expect(test.running, [])
+            test.run(.promote("shop.data", node: nil))
+            test.expect(test.running, ["shop.db.0 on n1"])
+        }
+    }
+
+    @Test func aDrainDoesNotLeaveTheVolumeOfAnImageBehind() async throws {
+        let app = DatabaseCluster.shop { service in
+            service.image = SimulatedHost.imageWithVolume + ":latest"
+            service.volumes = []
+        }
+        try await DatabaseCluster.with(app) { test in
+            test.cluster.schedule(0, .draining)
+            test.wait(120)
+            test.expect(test.running, ["shop.db.0 on n0"])
+            test.expect(test.cluster.shop(on: 2)?.imageVolumeNotes.joined() ?? "", contains: "data:/var/lib/db")
+            test.move(to: nil)
+            test.expect(test.running, ["shop.db.0 on n1"])
+            test.expect(test.cluster.volumeLedger.branches.count, 1)
+        }
+    }
+
+    @Test func aChangeThatWouldHideTheDataIsRefused() async throws {
+        try await DatabaseCluster.with { test in
+            let renamed = DatabaseCluster.shop { $0.volumes[0].name = "files" }
+            test.deploy(renamed, refusal: "sctl volumes rename shop.data shop.files")
+            test.deploy(DatabaseCluster.shop { $0.volumes[0].subpath = "db" }, refusal: "--allow-empty-volumes")
+            test.deploy(DatabaseCluster.shop { $0.volumes[0].scope = .replica }, refusal: "--allow-empty-volumes")
+            test.deploy(DatabaseCluster.shop { $0.name = "postgres" })
+            test.expect(test.running, ["shop.postgres.0 on n0"])
+            test.expect(test.cluster.volumeLedger.branches.count, 1)
+            test.run { try await $0.commands.run(.deploy(renamed), allowsEmptyVolumes: true) { _ in } }
+            test.expect(test.cluster.hosts.map(\.disk.volumes.count).reduce(0, +), 2)
+        }
+    }
+
+    @Test func aRenamedVolumeKeepsItsData() async throws {
+        try await DatabaseCluster.with { test in
+            test.run(.rename("shop.data", to: "files"), refusal: "sctl apps stop shop.db")
+            test.run(.stop("shop"))
+            let written = test.writes(on: 0)
+            test.run(.rename("shop.data", to: "files"))
+            test.run(.start("shop"), refusal: "was renamed to shop.files")
+            test.deploy(DatabaseCluster.shop { $0.volumes[0].name = "files" })
+            test.expect(test.running, ["shop.db.0 on n0"])
+            test.expect(test.writes(on: 0, to: VolumeID(app: "shop", name: "files")) > written, true)
+        }
+    }
+
+    @Test func aVolumeThatBothSidesOfAPartitionCreateIsAConflict() async throws {
+        try await DatabaseCluster.with(DatabaseCluster.shop { $0.volumes = [] }) { test in
+            test.cluster.cutOff(0)
+            test.wait(60)
+            for node in [0, 1] {
+                test.run(on: node) { try await $0.create(DatabaseCluster.shop { $0.node = "n\(node)" }) { _ in } }
+            }
+            test.cluster.reconnect()
+            test.wait(90)
+            test.expect(test.running, [])
+            test.expect(test.reason(on: 1), contains: "has different data on n0 and n1")
+            test.run(.promote("shop.data", node: "n1"))
+            test.wait(5)
+            test.expect(test.roles, ["diverged", "primary", "none"])
+        }
+    }
+
+    @Test func deletedDataCanBeBroughtBackForADay() async throws {
+        try await DatabaseCluster.with { test in
+            test.run(.delete("shop.data", node: nil), refusal: "in use")
+            test.run(.stop("shop"))
+            let written = test.writes(on: 0)
+            test.run(.delete("shop.data", node: nil))
+            test.skip(hours: 23)
+            test.run(.undelete("shop.data"))
+            test.expect(test.writes(on: 0), written)
+            test.run(.delete("shop.data", node: nil))
+            test.expect(test.trash, [1, 0, 0])
+            test.skip(hours: 25)
+            test.expect(test.trash, [0, 0, 0])
+            test.run(.undelete("shop.data"), refusal: "the trash has no such data")
+        }
+    }
+
+    @Test func theTrashIsKeptWhileThePrimaryIsUnreachable() async throws {
+        try await DatabaseCluster.with { test in
+            test.move(to: "n1")
+            test.cluster.powerOff(1)
+            test.wait(60)
+            test.skip(hours: 25)
+            test.expect(test.trash, [1, 0, 0])
+            test.cluster.reconnect()
+            test.cluster.restart(1)
+            test.wait(120)
+            test.expect(test.trash, [0, 0, 0])
+        }
+    }
+
+    @Test(arguments: [HostStep.firstPass, .freeze, .finalPass, .receiveVolume, .installVolume])
+    func aFailedStandbyUpdateKeepsThePreviousCopy(step: HostStep) async throws {
+        let app = DatabaseCluster.shop { $0.standby = StandbyPolicy(copies: 2, every: .seconds(10)) }
+        try await DatabaseCluster.with(app) { test in
+            test.wait(30)
+            test.expect(test.roles, ["primary", "copy", "copy"])
+            for host in test.cluster.hosts { host.faults.broken = [step] }
+            test.wait(5)
+            let before = (0..<3).map { test.writes(on: $0) }
+            test.wait(60)
+            test.expect([test.writes(on: 1), test.writes(on: 2)], [before[1], before[2]])
+            test.expect(test.writes(on: 0) > before[0], true)
+            test.run(on: 0, refusal: "cannot update the standby copy") {
+                throw Cause(.aborted, await $0.problems.joined())
+            }
+            for host in test.cluster.hosts { host.faults.broken = [] }
+            test.wait(30)
+            test.expect(min(test.writes(on: 1), test.writes(on: 2)) > before[0], true)
+        }
+    }
+}
+
+extension DatabaseCluster {
+    /// Moves all wall clocks forward, and waits for the next background pass.
+    fileprivate func skip(hours: Int64) {
+        for node in 0..<cluster.count { cluster.clockErrors[node, default: 0] += hours * 3600 }
+        wait(70)
+    }
+}
