@@ -1,77 +1,36 @@
-import FoundationEssentials
-import Glibc
 import StellarTestKit
 import Testing
 
-/// `Docs/Tutorial.md` is true: each of its commands works, in its order, and prints what the document shows.
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .redis), .timeLimit(.minutes(15)))
+/// The commands of the guides work in their order, and print what the guides show.
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct TutorialTests {
-    /// A command and the lines that it prints.
-    private struct Step {
-        var command: String
-        var output: [String] = []
-    }
-
-    /// The file that a person saves, and the commands behind `$>`.
-    private func tutorial() throws -> (file: String, steps: [Step]) {
-        let path = #filePath.replacing("/Tests/IntegrationTests/TutorialTests.swift", with: "/Docs/Tutorial.md")
-        let text = try String(contentsOfFile: path, encoding: .utf8).replacing("ctr-0", with: "node-")
-        var (file, steps, isInBlock) = ("", [Step](), false)
-        for part in text.split(separator: "```", omittingEmptySubsequences: false) {
-            defer { isInBlock.toggle() }
-            guard isInBlock else { continue }
-            if part.hasPrefix("json app\n") { file = String(part.dropFirst("json app\n".count)) }
-            guard part.hasPrefix("\n$> ") else { continue }
-            for line in part.split(separator: "\n") {
-                if line.hasPrefix("$> ") {
-                    steps.append(Step(command: String(line.dropFirst(3))))
-                } else {
-                    steps[steps.count - 1].output.append(String(line))
-                }
-            }
-        }
-        return (file, steps)
-    }
-
-    @Test func everyCommandOfTheTutorialWorks() async throws {
-        let (file, steps) = try tutorial()
-        try #require(steps.count > 15 && file.contains("shop"))
+    @Test(.requires(.redis)) func everyCommandOfTheTutorialWorks() async throws {
+        let guide = try Guide("Tutorial.md")
+        try #require(guide.steps.count > 15 && guide.appFile.contains("shop"))
         try await StellarCluster.with(3, containerd: .each) { cluster in
             try await cluster.pushRedis()
             _ = try await cluster.push("library/busybox", .busybox())
             try await cluster.form()
             try await cluster.haveRoutes()
-            let node = cluster.nodes[0]
-            let folder = "\(node.directory)/tutorial"
-            try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
-            try TemporaryDirectory.write(file.utf8, to: "\(folder)/shop.json")
-            // A program, not a function: `kill %1` is to end sctl itself.
-            try TemporaryDirectory.write("#!/bin/sh\nexec \(node.client) \"$@\"\n".utf8, to: "\(folder)/sctl")
-            try #require(chmod("\(folder)/sctl", 0o755) == 0)
-            // One shell, as a person has it. Each command's output is between marks.
-            let mark = "=== "
-            let script =
-                "cd '\(folder)'; PATH=\"$PWD:$PATH\"\n"
-                + steps.enumerated().map { "echo '\(mark)\($0)'\n\($1.command)\necho \"\(mark)status $?\"\n" }.joined()
-            let result = try await node.inside("bash", "-c", script)
-            let parts = result.output.components(behind: mark)
-            for (index, step) in steps.enumerated() {
-                let part = try #require(parts.first { $0.hasPrefix("\(index)\n") }, "\(step.command): \(result)")
-                for line in step.output { #expect(part.contains(line), "\(step.command): \(part)\n\(result.errors)") }
-            }
-            let statuses = parts.filter { $0.hasPrefix("status ") }.map { $0.filter(\.isNumber) }
-            #expect(statuses == steps.map { _ in "0" }, "\(result)")
+            try await guide.run(guide.steps, on: cluster.nodes[0])
         }
     }
-}
 
-extension String {
-    fileprivate func components(behind mark: String) -> [String] {
-        var (parts, rest) = ([String](), self[...])
-        while let range = rest.firstRange(of: mark) {
-            rest = rest[range.upperBound...]
-            parts.append(String(rest[..<(rest.firstRange(of: mark)?.lowerBound ?? rest.endIndex)]))
+    @Test(.requires(.postgres)) func everyCommandOfTheDatabaseGuideWorks() async throws {
+        let guide = try Guide("Database.md")
+        let death = try #require(guide.steps.firstIndex { $0.section == "Recover from a dead node" })
+        let comeback = try #require(guide.steps.firstIndex { $0.section == "If the node comes back" })
+        try await StellarCluster.with(3, containerd: .each) { cluster in
+            _ = try await cluster.push("library/postgres", tag: "17", PostgresImage.builder())
+            try await cluster.form()
+            let (node, victim) = (cluster.nodes[0], cluster.nodes[1])
+            try await guide.run(guide.steps[..<death], on: node)
+            try await victim.losePower()
+            try await node.sees([(victim, "dead")])
+            try await guide.run(guide.steps[death..<comeback], on: node)
+            try await victim.boot()
+            try await cluster.seeEachOther()
+            try await guide.run(guide.steps[comeback...], on: node)
         }
-        return parts
     }
 }
