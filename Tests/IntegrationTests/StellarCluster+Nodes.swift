@@ -136,6 +136,11 @@ extension StellarCluster.Node {
     /// Starts a daemon that has to wait for approval, and approves it on another node.
     func start(approvedBy approver: StellarCluster.Node) async throws {
         try launch()
+        try await join(approvedBy: approver)
+    }
+
+    /// Approves this node's running daemon on another node, and waits until it responds.
+    func join(approvedBy approver: StellarCluster.Node) async throws {
         let code = try await eventually("\(name) waits for approval") { () -> String? in
             let rows = try await approver.sctl("cluster", "admission").split(separator: "\n")
             return rows.map { $0.split(separator: " ") }.first { $0[0] == name }.map { String($0[1]) }

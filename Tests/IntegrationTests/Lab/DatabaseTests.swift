@@ -185,6 +185,7 @@ struct DatabaseTests {
         try await home.losePower()
         TemporaryDirectory.remove(home.dataDirectory)
         try await home.boot()
+        try await home.join(approvedBy: spare)
         try await lab.cluster.seeEachOther()
         try await lab.expectWaiting(because: "missing from the disk", askedOn: spare)
         try await home.refuses("volumes", "copy", "shop.db", "--to", spare.name, saying: "missing from the disk")
