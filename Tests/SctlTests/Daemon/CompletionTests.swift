@@ -36,8 +36,12 @@ struct CompletionTests {
             _sctl sctl "${COMP_WORDS[COMP_CWORD]}" "${COMP_WORDS[COMP_CWORD - 1]}"
             printf '%s\\n' "${COMPREPLY[@]}"
             """
-        let result = try await ChildProcess.run("bash", ["-c", await script("bash") + call, line])
-        check(result, offered, absent)
+        // The script goes in a file, because an argument can have at most 128 KiB.
+        try await TemporaryDirectory.with { directory in
+            let path = "\(directory)/sctl.bash"
+            try TemporaryDirectory.write(await script("bash").utf8, to: path)
+            check(try await ChildProcess.run("bash", ["-c", #"source "$1""# + call, line, path]), offered, absent)
+        }
     }
 
     @Test("fish", .enabled(if: Self.has("fish")), arguments: lines)
