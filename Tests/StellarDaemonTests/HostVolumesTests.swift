@@ -86,11 +86,15 @@ import Testing
         try await ChildProcess.check("bash", ["-euc", "cd '\(directory)'; \(script)"])
     }
 
-    /// Every file's type, mode, owner, number of names, modification time and contents.
+    /// Every file's type, mode, owner, modification time and contents, and the first name of its inode. Link counts would
+    /// include the names in staging directories and in copies that are still being deleted.
     private func contents(_ host: HostVolumes) async throws -> String {
         try await shell(
             in: host.folders.data(id),
-            "find . -printf '%p %y %m %U:%G %n %T@ %l\\n' | sort; find . -type f -exec md5sum {} + | sort"
+            #"""
+            find . -printf '%p %y %m %U:%G %T@ %l %i\n' | sort | awk '!first[$NF] { first[$NF] = $1 } { $NF = first[$NF] } 1'
+            find . -type f -exec md5sum {} + | sort
+            """#
         )
     }
 
