@@ -100,6 +100,8 @@ extension Reconciler {
             let tenths = (max(moment - clock.now, .zero) / .milliseconds(100)).rounded(.up)
             let delay = GoDuration.format(.milliseconds(100) * Int(tenths))
             logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "in \(delay)"])
+        case .didNotRun(let failure) where failure.isWaiting:
+            logger.info("replica waits", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
         case .didNotRun(let failure):
             logger.warning("slot does not run", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
         case .notRemoved(let failure):

@@ -23,7 +23,8 @@ enum Functions {
                 let end = file.code[index...].firstIndex(where: { $0.hasPrefix(closing) || $0.hasSuffix("{ }") }),
                 end - index + 1 > limit
             else { continue }
-            // A requirement of a protocol has no body: the brace is the protocol's.
+            // A protocol requirement has no body: the protocol ends before a matching brace is found.
+            guard indentation.isEmpty || !file.code[index...end].contains("}") else { continue }
             guard file.code[index...end].contains(where: { $0.hasSuffix("{") }) else { continue }
             found.append("\(file.path):\(index + 1): \(name) has \(end - index + 1) lines")
         }

@@ -1,5 +1,4 @@
 package import Logging
-import StellarAPI
 package import StellarCore
 package import StellarState
 import StellarStore
@@ -87,7 +86,7 @@ package actor VolumeKeeper {
                 // An app deployed without the admin role must not mount an admin-only volume. Check again here, because the
                 // node that accepted the deploy may not have known that the volume is admin-only.
                 if cache.current.apps[app]?.isRestricted == true {
-                    try status.checkAccess(by: Requester(role: .deploy))
+                    try status.checkAccess(by: .restricted)
                 }
                 try status.checkAccess(by: Requester.current)
             }

@@ -34,6 +34,9 @@ package struct Requester: Sendable {
         self.policy = policy
     }
 
+    /// A requester with the role deploy, for checks on behalf of an app that was deployed without the role admin.
+    package static let restricted = Requester(role: .deploy)
+
     package var isAdmin: Bool { role.includes(.admin) }
 
     private var identity: AccessIdentity {
