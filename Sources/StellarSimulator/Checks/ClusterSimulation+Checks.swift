@@ -108,7 +108,9 @@ extension ClusterSimulation {
         let daemons = lives.map { $0?.daemon }
         for (index, daemon) in daemons.enumerated() where daemon == nil { add(.start, "node \(index)") }
         guard let first = daemons.first ?? nil, found.isEmpty else { return found }
-        for command in ledger.pending { add(.stuck, "\(command.kind) of \(command.app) at node \(command.node)") }
+        for command in ledger.pending {
+            add(.stuck, "\(command.app): \(command.description)\(ledger.history(of: command.app))")
+        }
         // A restarted daemon resumes its pending commands, so those must finish too.
         let names = daemons.indices.map { node($0).id }
         for app in first.store.pendingCommands(on: names, first.reconciler.cache.current).keys.sorted() {

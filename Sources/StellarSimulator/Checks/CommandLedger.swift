@@ -131,11 +131,13 @@ struct CommandLedger {
         var command: AppVersion.Write
         var revision: String
         var isPaused: Bool
+        var isRollback: Bool
 
         init(_ desired: DesiredApp, command: AppVersion.Write) {
             self.command = command
             revision = Revision.id(of: desired.app, desired.images)
             isPaused = desired.rollout != nil
+            isRollback = !desired.rollbackReason.isEmpty
         }
     }
 
@@ -260,8 +262,12 @@ struct CommandLedger {
     /// Outcomes from a node that later lost its disk are left out, because their records may be gone.
     func reversals(in desired: DesiredApp, command latest: AppVersion.Write) -> [String] {
         let all = commands.filter { $0.app == desired.app.name }
+        let final = RolloutReport(desired, command: latest)
+        // A rollback gives way to a deploy that succeeded without its knowledge; see `AppRecords`.
+        let isCorrected =
+            final.isRollback && all.contains { $0.isAcknowledged && $0.report?.revision == final.revision }
         var reversed = all.filter {
-            $0.report?.command == latest && $0.report != RolloutReport(desired, command: latest)
+            $0.report?.command == latest && $0.report != final && !(isCorrected && $0.report?.isRollback == true)
         }
         // A deploy that is rolled back must not take an earlier, successful one with it.
         let deploys = all.filter { if case .create = $0.kind { !$0.isGone } else { false } }

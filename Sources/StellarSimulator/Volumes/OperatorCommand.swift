@@ -48,9 +48,14 @@ extension ClusterSimulation {
                 guard let node = desired.assignment[replica],
                     let message = daemon.store.get(NestedKey(node, replica), from: Tables.replicas)?.reason
                 else { continue }
-                let suggestions = message.split(separator: "sctl volumes ").dropFirst()
+                var suggestions = Array(message.split(separator: "sctl volumes ").dropFirst())
                 guard !suggestions.isEmpty else { continue }
-                let choice = suggestions[suggestions.startIndex + Int(draw() % UInt64(suggestions.count))]
+                // If the last command was refused, its error may say what to do first.
+                if case .failed(let error) = ledger.commands.last(where: { $0.app == name })?.outcome {
+                    suggestions += error.message.split(separator: "sctl volumes ").dropFirst()
+                    if error.message.contains("sctl apps rollout undo") { suggestions.append("rollout undo") }
+                }
+                let choice = suggestions[Int(draw() % UInt64(suggestions.count))]
                 guard let kind = command(suggestedBy: choice) else { continue }
                 give(kind, about: name, on: Int(draw() % UInt64(count)))
                 break
@@ -67,6 +72,8 @@ extension ClusterSimulation {
         switch words[0] {
         case "promote": return .volume(.promote(words[1], node: node))
         case "reset": return .volume(.reset(words[1], node: node))
+        case "delete": return .volume(.delete(words[1], node: node))
+        case "rollout": return .rollout(.undo)
         case "undelete": return .volume(.undelete(words[1]))
         case "move": return node.map { .move(words[1], to: $0) }
         default: return nil

@@ -70,7 +70,8 @@ extension SimulatedHost.State {
         if let (cluster, _) = simulation {
             for path in SimulatedHost.declaredVolumes(service.image)
             where !service.volumes.contains(where: { $0.destination == path }) {
-                cluster.ledger.add(.staleData, at: cluster.time, "\(id) has no volume for \(path)")
+                let history = cluster.ledger.history(of: id.app)
+                cluster.ledger.add(.staleData, at: cluster.time, "\(id) has no volume for \(path)\(history)")
             }
         }
         return try service.volumeIDs(of: id).reduce(into: [:]) { mounts, volume in

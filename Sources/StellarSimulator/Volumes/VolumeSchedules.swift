@@ -85,6 +85,7 @@ struct VolumeSchedules {
         database.restart = .always
         database.network = false
         database.update.minHealthyTime = .zero
+        database.update.progressDeadline = .seconds(30)
         database.lostAfter = .seconds(2)
         database.volumes = [Volume(name: "data", destination: "/data")]
         if oneIn(2) { database.standby = StandbyPolicy(copies: pick([1, 1, 2]), every: .seconds(10)) }

@@ -33,9 +33,11 @@ final class DatabaseCluster: @unchecked Sendable {  // why: one thread runs a si
                 defer { test.cluster.end() }
                 for _ in 0..<3 { test.cluster.add() }
                 test.wait(10)
-                test.deploy(app, sourceLocation: sourceLocation)
+                test.run(on: 0, sourceLocation: sourceLocation) { try await $0.create(app) { _ in } }
                 test.wait(5)
                 body(test)
+                // A standby update may have frozen the database just now.
+                _ = test.cluster.run(within: .seconds(5)) { test.cluster.volumeDifferences().isEmpty }
                 for violation in test.cluster.ledger.violations + test.cluster.volumeDifferences() {
                     test.failures.append(("\(violation)", sourceLocation))
                 }

@@ -88,6 +88,9 @@ struct MovingTests {
             test.wait(70)
             test.expect(test.running, ["shop.db.0 on n1"])
             test.expect(test.cluster.hosts[0].disk.contents.count, 0)
+            test.cluster.setDiskFull(false, on: 0)
+            test.wait(60)
+            test.expect(test.running, ["shop.db.0 on n1"])
         }
     }
 

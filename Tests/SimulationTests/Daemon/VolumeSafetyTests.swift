@@ -116,6 +116,19 @@ struct VolumeSafetyTests {
         }
     }
 
+    @Test func theVolumeOfAnImageIsFoundWhileItsNodeIsDown() async throws {
+        let app = DatabaseCluster.shop { $0.image = SimulatedHost.imageWithVolume + ":latest" }
+        try await DatabaseCluster.with(app) { test in
+            test.run(.delete("shop"))
+            test.cluster.cutOff(0)
+            test.wait(60)
+            test.attempt { try await $0.create(app) { _ in } }
+            test.cluster.reconnect()
+            test.wait(60)
+            test.expect(test.cluster.hosts[0].containers["shop.db.0"]?.mounts.count, 2)
+        }
+    }
+
     @Test func aChangeThatWouldHideTheDataIsRefused() async throws {
         try await DatabaseCluster.with { test in
             let renamed = DatabaseCluster.shop { $0.volumes[0].name = "files" }
