@@ -44,15 +44,7 @@ struct Scheduler {
                 progress(SlotProgress(id: step.slot.id, node: step.node, state: .waiting))
             }
             let candidates = nodes.filter { $0.isAvailable && excluded[$0.id] == nil }
-            let plan = AppPlan(from: previous, to: desired.rolledOut)
-            // A replica stays with its volumes even if their node is down. Another node must then pull a new image, to find out
-            // which volumes it declares.
-            let uninspected = plan.steps.filter { step in
-                (step.action == .create || step.action == .replace) && !step.slot.service.volumes.isEmpty
-                    && desired.imageVolumes[step.slot.service.image] == nil
-                    && !candidates.contains { $0.id == step.node }
-            }
-            let pulls = try await pull(plan, and: uninspected.map(\.slot), on: candidates, progress)
+            let pulls = try await pull(desired, replacing: previous, on: candidates, progress)
             if case (let node, .failed(let failure))? = pulls.first(where: {
                 if case .failed = $0.result { true } else { false }
             }) {
@@ -126,17 +118,22 @@ struct Scheduler {
         return input
     }
 
-    /// Pulls the images that `plan` needs on `nodes` in parallel. Returns the result of each node that needed images, sorted
+    /// Pulls the images that a change needs on `nodes` in parallel. Returns the result of each node that needed images, sorted
     /// by name.
-    ///
-    /// - Parameter extra: replicas whose images the first node pulls as well.
     private func pull(
-        _ plan: AppPlan,
-        and extra: [Slot],
+        _ desired: DesiredApp,
+        replacing previous: DesiredApp?,
         on nodes: [NodeView],
         _ progress: @escaping ProgressHandler
     ) async throws -> [(node: String, result: Pull)] {
-        try await withThrowingTaskGroup(of: (node: String, result: Pull).self) { group in
+        let plan = AppPlan(from: previous, to: desired.rolledOut)
+        // A replica stays with its volumes even if their node is down. Another node must then pull a new image, to find out which
+        // volumes it declares.
+        let extra = plan.steps.filter { step in
+            (step.action == .create || step.action == .replace) && !step.slot.service.volumes.isEmpty
+                && desired.imageVolumes[step.slot.service.image] == nil && !nodes.contains { $0.id == step.node }
+        }.map(\.slot)
+        return try await withThrowingTaskGroup(of: (node: String, result: Pull).self) { group in
             for node in nodes {
                 let images = plan.images(on: node.id) + (node.id == nodes.first?.id ? extra : [])
                 guard !images.isEmpty else { continue }

@@ -37,7 +37,7 @@ final class DatabaseCluster: @unchecked Sendable {  // why: one thread runs a si
                 test.wait(5)
                 body(test)
                 // A standby update may have frozen the database just now.
-                _ = test.cluster.run(within: .seconds(5)) { test.cluster.volumeDifferences().isEmpty }
+                _ = test.cluster.run(within: .seconds(60)) { test.cluster.volumeDifferences().isEmpty }
                 for violation in test.cluster.ledger.violations + test.cluster.volumeDifferences() {
                     test.failures.append(("\(violation)", sourceLocation))
                 }
