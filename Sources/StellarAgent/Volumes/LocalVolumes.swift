@@ -47,7 +47,8 @@ struct LocalVolumes: Sendable {
                     $0.id == old.claim.id && $0.generation == old.claim.generation &+ 1
                 }
                 status.role = status.handover.isEmpty ? .diverged : .copy
-                status.updatedAt = now
+                // A superseded primary may have been down for a long time, so the time of its last write is unknown.
+                status.updatedAt = status.handover.isEmpty ? nil : now
             } else if old.role == .copy, let primary, primary.node == node, old.fulfils(primary) {
                 status = old.asPrimary(primary)
             } else if old.role == .copy, old.claim.epoch < catalog.epoch(of: old.volume) {

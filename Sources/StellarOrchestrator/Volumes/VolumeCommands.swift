@@ -397,6 +397,12 @@ package struct VolumeCommands: Sendable {
             let entries = try await context.agent(of: try await availableNode(node)).perform(request, progress)
             try? await context.store.take(entries)
             context.cache.refresh(app)
+        } catch let error as NodeUnreachable {
+            throw AppError(
+                .unavailable,
+                "lost contact with \(node), so the outcome is unknown: \(error.reason.message). To see which node has the data: "
+                    + "sctl volumes list \(app)"
+            )
         } catch {
             throw AppError(of: error)
         }

@@ -19,7 +19,7 @@ package struct VolumeReport: Sendable {
     package let volume: VolumeID
     package let claims: [VolumeClaim]
     package let primary: VolumeClaim?
-    /// The nodes that have a primary, copy or diverged data of the volume, with the newest data first.
+    /// The nodes that have a primary, copy or diverged data of the volume, with the newest data first and diverged data last.
     package let holders: [NodeVolume]
     package let condition: Condition
 
@@ -38,11 +38,12 @@ package struct VolumeReport: Sendable {
         claims = catalog.claims(of: volume)
         primary = catalog.primary(of: volume)
         // Mark data from an older epoch as diverged here, because a node that is down cannot update its own volume status.
-        self.holders = holders.filter { $0.id == volume }.map { holder in
+        let own = holders.filter { $0.id == volume }.map { holder in
             var holder = holder
             if holder.status.claim.epoch < catalog.epoch(of: volume) { holder.status.role = .diverged }
             return holder
         }
+        self.holders = own.filter { $0.status.role != .diverged } + own.filter { $0.status.role == .diverged }
         guard let primary, let node = primary.node else {
             condition = catalog.exists(volume) ? .conflict : .deleted
             return

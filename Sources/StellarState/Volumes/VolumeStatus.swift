@@ -18,7 +18,7 @@ package struct VolumeStatus: StoredValue {
     package var role: Role
     /// When the volume was created.
     package var createdAt: Int64
-    /// For a copy or diverged data: the time up to which it contains the volume's writes. nil for a primary.
+    /// For a copy or diverged data: the time up to which it contains the volume's writes. nil for a primary, and if it is unknown.
     package var updatedAt: Int64?
     /// For a copy: the ``VolumeTransfer/token`` of the transfer that wrote it.
     package var snapshot: String?
