@@ -127,12 +127,10 @@ struct Scheduler {
         _ progress: @escaping ProgressHandler
     ) async throws -> [(node: String, result: Pull)] {
         let plan = AppPlan(from: previous, to: desired.rolledOut)
-        // A replica stays with its volumes even if their node is down. Another node must then pull a new image, to find out which
-        // volumes it declares.
-        let extra = plan.steps.filter { step in
-            (step.action == .create || step.action == .replace) && !step.slot.service.volumes.isEmpty
-                && desired.imageVolumes[step.slot.service.image] == nil && !nodes.contains { $0.id == step.node }
-        }.map(\.slot)
+        // If all replicas of a service are on nodes that are down, another node must pull its new image, to find out which volumes
+        // the image declares.
+        let known = Set(nodes.flatMap { plan.images(on: $0.id) }.map(\.service.image)).union(desired.imageVolumes.keys)
+        let extra = plan.nodes.flatMap(plan.images(on:)).filter { !known.contains($0.service.image) }
         return try await withThrowingTaskGroup(of: (node: String, result: Pull).self) { group in
             for node in nodes {
                 let images = plan.images(on: node.id) + (node.id == nodes.first?.id ? extra : [])

@@ -129,6 +129,23 @@ struct VolumeSafetyTests {
         }
     }
 
+    @Test func aServiceWithoutVolumesGetsThoseOfANewImageWhileItsNodeIsDown() async throws {
+        let before = DatabaseCluster.shop {
+            $0.volumes = []
+            $0.node = "n0"
+        }
+        var after = before
+        after.services[0].image = SimulatedHost.imageWithVolume + ":latest"
+        try await DatabaseCluster.with(before) { [after] test in
+            test.cluster.cutOff(0)
+            test.wait(60)
+            test.attempt { try await $0.create(after) { _ in } }
+            test.cluster.reconnect()
+            test.wait(60)
+            test.expect(test.cluster.hosts[0].containers["shop.db.0"]?.mounts.count, 1)
+        }
+    }
+
     @Test func aChangeThatWouldHideTheDataIsRefused() async throws {
         try await DatabaseCluster.with { test in
             let renamed = DatabaseCluster.shop { $0.volumes[0].name = "files" }
