@@ -30,6 +30,8 @@ package final class ContainerRuntime: Sendable {
     let unpacking = KeyedLock<String>()
     /// One task at a time writes one object into the content store.
     let writing = KeyedLock<String>()
+    /// Per-container lock; see ``holdingCommands(in:_:)``.
+    let commandStarts = KeyedLock<String>()
     let storedImages = StoredImageCache()
     /// The version of the containerd whose events are being read, until the stream ends; nil where it is not known.
     let subscribedVersion = Mutex<RuntimeVersion?>(nil)

@@ -89,6 +89,31 @@ struct VolumeTests {
         }
     }
 
+    /// A copy freezes the container, and runc cannot start a command in a frozen container.
+    @Test func commandsAndHealthChecksDoNotCollideWithCopies() async throws {
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            try await cluster.form()
+            let check = #""health_check": {"command": ["true"], "interval": "1s"}, "volumes""#
+            let node = cluster.nodes[0]
+            try await node.sctl(
+                "apps",
+                "create",
+                "-f",
+                node.file("shop.json", app(image, "one").replacing(#""volumes""#, with: check))
+            )
+            let home = try #require(try await cluster.runs("shop", 1).first).node
+            let other = try #require(cluster.nodes.first { $0 !== home })
+            let script = """
+                set -e
+                for _ in 1 2 3 4 5 6; do \(home.client) volumes copy shop.main --to \(other.name); done > /dev/null &
+                while kill -0 $! 2> /dev/null; do \(home.client) exec shop.main -- true < /dev/null; done
+                wait $!
+                """
+            try await ChildProcess.check("bash", ["-c", script])
+        }
+    }
+
     /// Two database servers on one data directory corrupt it. Each start of the service's command adds a line to the log.
     @Test(arguments: [false, true]) func aServiceNeverRunsTwiceOnItsData(isBindMount: Bool) async throws {
         try await StellarHost.with { host in

@@ -42,16 +42,18 @@ final class ContainerFreezer: Sendable {
     ) async throws -> Result {
         guard let id = containers.first else { return try await body() }
         return try await lock.withLock(id) {
-            let result: Swift.Result<Result, any Error>
-            do {
-                // If the call were cancelled, containerd might still freeze the container after the thaw.
-                try await Task { try await freeze(id) }.value
-                result = .success(try await whileFrozen(Array(containers.dropFirst()), body))
-            } catch {
-                result = .failure(error)
+            try await runtime.holdingCommands(in: id.description) {
+                let result: Swift.Result<Result, any Error>
+                do {
+                    // Do not let a cancellation interrupt this, or the freeze could take effect after the thaw.
+                    try await Task { try await freeze(id) }.value
+                    result = .success(try await whileFrozen(Array(containers.dropFirst()), body))
+                } catch {
+                    result = .failure(error)
+                }
+                if await !Task(operation: { await thaw(id) }).value { thawInBackground(id) }
+                return try result.get()
             }
-            if await !Task(operation: { await thaw(id) }).value { thawInBackground(id) }
-            return try result.get()
         }
     }
 

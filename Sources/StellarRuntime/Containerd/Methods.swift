@@ -95,7 +95,6 @@ package enum TasksMethod {
     package static let deleteProcess = RPCMethod(service, "DeleteProcess")
     package static let resizePty = RPCMethod(service, "ResizePty")
     package static let closeIO = RPCMethod(service, "CloseIO")
-    package static let pause = RPCMethod(service, "Pause")
     package static let resume = RPCMethod(service, "Resume")
     package static let listPids = RPCMethod(service, "ListPids")
     package static let metrics = RPCMethod(service, "Metrics")

@@ -22,6 +22,10 @@ package struct ContainerCgroup: Sendable {
         freezer = hierarchy("freezer")
     }
 
+    var hasFreezer: Bool {
+        access("\(unified)/cgroup.freeze", F_OK) == 0 || access("\(freezer)/freezer.state", F_OK) == 0
+    }
+
     /// Freezes or thaws the group's processes, and waits up to five seconds for that to take effect.
     func setFrozen(_ isFrozen: Bool) async throws {
         let isUnified = access("\(unified)/cgroup.freeze", F_OK) == 0

@@ -104,12 +104,9 @@ extension ContainerRuntime {
     func startCommand(_ name: String, in id: String) async throws -> UInt32 {
         var request = ContainerdTasksStartRequest()
         (request.containerID, request.execID) = (id, name)
-        let response: ContainerdTasksStartResponse = try await call(
-            TasksMethod.start,
-            request,
-            timeout: Self.slowTimeout,
-            naming: "container \"\(id)\""
-        )
+        let response: ContainerdTasksStartResponse = try await holdingCommands(in: id) {
+            try await call(TasksMethod.start, request, timeout: Self.slowTimeout, naming: "container \"\(id)\"")
+        }
         return response.pid
     }
 

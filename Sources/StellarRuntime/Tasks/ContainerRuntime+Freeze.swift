@@ -1,31 +1,23 @@
-import StellarRPC
-import SwiftProtobuf
+import StellarSystem
 
+// These use the cgroup freezer directly. containerd cannot pause the task of `sctl run`, which is never started, and it cannot
+// resume a task while another call for that task is stuck in the frozen cgroup.
 extension ContainerRuntime {
-    /// Freezes all processes of a container (cgroup freezer). Does nothing if it has none.
+    /// Freezes all processes of a container. Does nothing if it has none.
     package func freeze(_ id: String) async throws {
-        switch try await taskProcess(id)?.status {
-        case nil, .stopped, .paused: return
-        // containerd cannot pause a task that has not started, but the commands of `sctl run` execute in one.
-        case .created: try await ContainerCgroup(namespace: namespace, id: id).setFrozen(true)
-        default:
-            let request = ContainerdTasksPauseTaskRequest.with { $0.containerID = id }
-            do {
-                let _: Google_Protobuf_Empty = try await call(TasksMethod.pause, request, naming: "container \"\(id)\"")
-            } catch {
-                // The process may have exited meanwhile.
-                guard try await taskProcess(id)?.status ?? .stopped == .stopped else { throw error }
-            }
-        }
+        guard try await taskProcess(id)?.status ?? .stopped != .stopped else { return }
+        try await ContainerCgroup(namespace: namespace, id: id).setFrozen(true)
     }
 
-    /// Undoes ``freeze(_:)``. Does nothing if the container is not frozen.
+    /// Undoes ``freeze(_:)``. Does nothing if the container is not frozen, or is gone.
     package func thaw(_ id: String) async throws {
-        switch try await taskProcess(id)?.status {
-        case nil, .stopped: return
-        case .created: try await ContainerCgroup(namespace: namespace, id: id).setFrozen(false)
-        case .running: return
-        default: try await resume(id)
-        }
+        let cgroup = ContainerCgroup(namespace: namespace, id: id)
+        if cgroup.hasFreezer { try await cgroup.setFrozen(false) }
+    }
+
+    /// Runs `body` while no command is being started in a container. New commands wait until it returns, because runc fails or
+    /// hangs if it starts one in a frozen container.
+    package func holdingCommands<Result>(in id: String, _ body: () async throws -> Result) async throws -> Result {
+        try await commandStarts.withLock(id, body)
     }
 }
