@@ -127,9 +127,13 @@ struct AppMachineFaultTests {
             try await full.onDisk(mebibytes: 192) { disk in
                 try await cluster.form()
                 let before = try await cluster.warm(image)
-                for (app, replicas) in [("web", 3), ("goes", 3)] {
-                    try await first.create(app, image, replicas: replicas)
-                }
+                // Without `lost_after`, the replica would be rescheduled if the checks below take more than a minute.
+                let web = serverApp("web", image, replicas: 3).replacing(
+                    #""replicas""#,
+                    with: #""lost_after": "0s", "replicas""#
+                )
+                try await first.sctl("apps", "create", "-f", first.file("web.json", web))
+                try await first.create("goes", image, replicas: 3)
                 try await cluster.isWhole(["web": 3, "goes": 3], "before")
                 try disk.fill()
 
