@@ -86,7 +86,12 @@ struct VolumesDelete: Verb {
     func run() async throws {
         let outcome = try await withClient(limit: nil) { try await $0.volumes.delete(argument.volume, on: node ?? "") }
         report(outcome, action: "deleted", text: "deleted \(outcome.volumeList) on \(outcome.nodeList)")
-        console.note(Self.undoHint(argument.volume))
+        // Without an item, undelete would not bring back this node's data if the volume has newer data elsewhere.
+        console.note(
+            node == nil
+                ? Self.undoHint(argument.volume)
+                : "the trash keeps the data for a day if disk space allows (see: sctl volumes list --trash)"
+        )
     }
 }
 

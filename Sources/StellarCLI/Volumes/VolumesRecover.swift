@@ -88,7 +88,7 @@ struct VolumesUndelete: Verb {
     @OptionGroup var argument: VolumeArgument
     @OptionGroup var loss: DataLossOption
 
-    @Option(help: ArgumentHelp("An ITEM of 'volumes list --trash'. Default: the newest.", valueName: "id"))
+    @Option(help: ArgumentHelp("An ITEM of 'volumes list --trash'. Default: the newest data.", valueName: "id"))
     var item: String?
 
     func run() async throws {

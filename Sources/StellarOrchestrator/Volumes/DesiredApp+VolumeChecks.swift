@@ -40,6 +40,42 @@ extension DesiredApp {
                     + "--allow-empty-volumes"
             )
         }
+        for service in app.services { try checkKeepsMounts(of: service, previous: previous, catalog: catalog) }
+    }
+
+    /// Throws if a service would find other data at a path, or its data at another path.
+    private func checkKeepsMounts(of service: Service, previous: DesiredApp?, catalog: VolumeCatalog) throws {
+        guard let before = previous?.app.service(named: service.name) else { return }
+        func data(_ mount: Volume) -> [String] {
+            [mount.name, mount.subpath, mount.scope == .replica ? "replica" : "app"]
+        }
+        func isSame(_ mount: Volume, as other: Volume) -> Bool {
+            data(mount) == data(other) && mount.destination.pathParts == other.destination.pathParts
+        }
+        let added = service.volumes.filter { mount in !before.volumes.contains { isSame($0, as: mount) } }
+        for old in before.volumes where !service.volumes.contains(where: { isSame($0, as: old) }) {
+            let hasData = catalog.claims.contains { claim in
+                claim.hasData
+                    && old.id(
+                        for: ContainerID(
+                            app: app.name,
+                            service: service.name,
+                            replica: claim.volume.replica?.replica ?? 0
+                        )
+                    ) == claim.volume
+            }
+            guard hasData,
+                let new = added.first(where: {
+                    data($0) == data(old) || $0.destination.pathParts == old.destination.pathParts
+                })
+            else { continue }
+            throw AppError(
+                .failedPrecondition,
+                "\(app.name).\(service.name) has its data in volume \"\(old.name)\" at \(old.destination), but would now mount "
+                    + "\"\(new.name)\" at \(new.destination), so it may not find that data. If you intend this, deploy with "
+                    + "--allow-empty-volumes"
+            )
+        }
     }
 
     /// Throws if a deploy would make one replica mount volumes that are on different nodes.

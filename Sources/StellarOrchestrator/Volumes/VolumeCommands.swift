@@ -177,9 +177,11 @@ package struct VolumeCommands: Sendable {
                 throw AppError(.notFound, "\(node) has no copy of volume \(report.volume) (see: sctl volumes list)")
             }
             let source = VolumeReport.describe(holder, now: context.clock.unixSeconds)
-            let time = holder.status.updatedAt.map { " after \(WallClock.rfc3339($0))" } ?? ""
+            let writes =
+                holder.status.updatedAt.map { "all writes after \(WallClock.rfc3339($0))" }
+                ?? "all writes that it lacks"
             return
-                "volume \(report.volume) continues from \(source), without anything that was written on other nodes\(time)"
+                "volume \(report.volume) continues from \(source), and \(writes) are lost"
         }
         return try await replacePrimary(of: group, by: .promote, on: node, losses: losses, isConfirmed: isConfirmed)
     }
@@ -212,12 +214,12 @@ package struct VolumeCommands: Sendable {
 
     /// Makes data in the trash the primary of its volume.
     ///
-    /// - Parameter item: the id of an item in the trash; nil takes the volume's newest item.
+    /// - Parameter item: the id of an item in the trash; nil takes the item with the newest data.
     package func undelete(_ name: String, item: String?, isConfirmed: Bool) async throws -> Outcome {
-        guard let volume = VolumeID(name),
-            let (node, found) = context.store.trashedVolumes().first(where: {
-                $0.item.status.volume == volume && item ?? $0.item.id == $0.item.id
-            })
+        let items = context.store.trashedVolumes().filter {
+            "\($0.item.status.volume)" == name && item ?? $0.item.id == $0.item.id
+        }
+        guard let volume = VolumeID(name), let (node, found) = items.max(by: { $0.item.hasOlderData(than: $1.item) })
         else { throw AppError(.notFound, "the trash has no such data of \"\(name)\" (see: sctl volumes list --trash)") }
         try checkAccess(to: [volume])
         await context.dispatcher.catchUp(volume.app)
@@ -231,9 +233,11 @@ package struct VolumeCommands: Sendable {
             store: context.store
         )
         let time = WallClock.rfc3339(found.status.updatedAt ?? found.time)
+        // Only the primary that was deleted last has everything.
+        let isComplete = found.status.handover.contains { $0.node == nil && catalog.claims(of: volume) == [$0] }
         let losses =
-            catalog.exists(volume)
-            ? ["volume \(volume) goes back to its data of \(time), without anything that was written later"] : []
+            isComplete
+            ? [] : ["volume \(volume) goes back to its data of \(time) on \(node), and all later writes are lost"]
         return try await replacePrimary(
             of: [report],
             by: .undelete(item: found.id),
@@ -251,7 +255,10 @@ package struct VolumeCommands: Sendable {
         isConfirmed: Bool
     ) async throws -> Outcome {
         for report in reports where report.condition == .ready && report.primary?.hasData == true {
-            try checkUnused(report.volume)
+            try checkUnused(
+                report.volume,
+                hint: ". If \(report.primary?.node ?? "") has just failed, try again in a few seconds"
+            )
         }
         _ = try await availableNode(node)
         guard isConfirmed || losses.isEmpty else {
@@ -369,11 +376,11 @@ package struct VolumeCommands: Sendable {
     }
 
     /// Throws if any replica in the app's desired state mounts the volume.
-    package func checkUnused(_ volume: VolumeID) throws {
+    package func checkUnused(_ volume: VolumeID, hint: String = "") throws {
         guard let replica = context.cache.current.apps[volume.app]?.replicas(using: volume).first else { return }
         throw AppError(
             .failedPrecondition,
-            "volume \(volume) is in use by \(replica). Stop it first: sctl apps stop \(replica.app).\(replica.service)"
+            "volume \(volume) is in use by \(replica). Stop it first: sctl apps stop \(replica.app).\(replica.service)\(hint)"
         )
     }
 

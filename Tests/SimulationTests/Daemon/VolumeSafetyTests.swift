@@ -152,6 +152,10 @@ struct VolumeSafetyTests {
             test.deploy(renamed, refusal: "sctl volumes rename shop.data shop.files")
             test.deploy(DatabaseCluster.shop { $0.volumes[0].subpath = "db" }, refusal: "--allow-empty-volumes")
             test.deploy(DatabaseCluster.shop { $0.volumes[0].scope = .replica }, refusal: "--allow-empty-volumes")
+            test.deploy(
+                DatabaseCluster.shop { $0.volumes[0].destination = "/other" },
+                refusal: "may not find that data"
+            )
             test.deploy(DatabaseCluster.shop { $0.name = "postgres" })
             test.expect(test.running, ["shop.postgres.0 on n0"])
             test.expect(test.cluster.volumeLedger.branches.count, 1)
@@ -204,6 +208,27 @@ struct VolumeSafetyTests {
             test.skip(hours: 25)
             test.expect(test.trash, [0, 0, 0])
             test.run(.undelete("shop.data"), refusal: "the trash has no such data")
+        }
+    }
+
+    @Test func aDeployDoesNotSwitchToAnotherExistingVolume() async throws {
+        try await DatabaseCluster.with { test in
+            test.run { _ = try await $0.volumes.create("shop.leftover", on: "n0") }
+            test.deploy(DatabaseCluster.shop { $0.volumes[0].name = "leftover" }, refusal: "may not find that data")
+        }
+    }
+
+    /// A delete also trashes the copies, and does so later than the primary.
+    @Test func undeleteBringsBackThePrimaryAndNotACopy() async throws {
+        try await DatabaseCluster.with { test in
+            for node in ["n1", "n2"] { test.run { _ = try await $0.volumes.copy("shop.data", to: node) { _ in } } }
+            test.wait(10)
+            test.run(.stop("shop"))
+            let written = test.writes(on: 0)
+            test.cluster.clockErrors[2] = 5
+            test.run(.delete("shop.data", node: nil))
+            test.run { _ = try await $0.volumes.undelete("shop.data", item: nil, isConfirmed: false) }
+            test.expect(test.writes(on: 0), written)
         }
     }
 
