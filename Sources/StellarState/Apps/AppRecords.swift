@@ -110,9 +110,10 @@ package struct AppRecords: Sendable, Hashable {
     ///
     /// A rollback returns to the revision that was current when the failed command ran. If another command has succeeded
     /// since, for example on the other side of a network partition, the rollback must not undo that command.
+    /// A paused rollback is left alone, because it is waiting for the user to decide.
     private func correctingRollback(_ desired: DesiredApp) throws -> DesiredApp {
         guard status != nil, !desired.rollbackReason.isEmpty, !desired.isRollbackRequested,
-            let confirmed, let value = confirmed.value,
+            desired.rollout?.state != .paused, let confirmed, let value = confirmed.value,
             desired.confirmed.map({ $0 < AppVersion.Write(confirmed) }) ?? true
         else { return desired }
         var corrected = try DesiredApp(decoding: value)
