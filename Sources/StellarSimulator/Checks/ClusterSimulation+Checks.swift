@@ -12,8 +12,9 @@ extension ClusterSimulation {
     typealias Violation = CommandLedger.Violation
 
     /// How long the cluster may take to converge after the last fault. This allows for nodes to reconnect, for stores
-    /// to sync, and for a crash-looping process to wait out ``RestartPolicy/defaultMaxDelay``.
-    static let convergenceLimit = Duration.seconds(300)
+    /// to sync, and for a crash-looping process to wait out ``RestartPolicy/defaultMaxDelay``. A rollout whose replica
+    /// waits for a conflicting volume also needs its progress deadline.
+    static let convergenceLimit = Duration.seconds(300) + UpdatePolicy().progressDeadline
     /// How long the cluster must stay converged. This is longer than one pass of the reconciler.
     static let restTime = Duration.seconds(20)
     /// How long a running replica may take to stop if its service has become run-once and it cannot get a lease yet.
