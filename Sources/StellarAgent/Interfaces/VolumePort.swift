@@ -55,7 +55,7 @@ package protocol VolumePort: Sendable {
     ) async throws -> UInt64
 }
 
-/// Where the new contents of a volume come from when the volume is created or replaced.
+/// The source of the data for a new or replaced volume.
 package enum VolumeSource: Sendable, Hashable {
     /// An empty directory. When a container first mounts the volume, the image's files at the mount path are copied in.
     case empty
@@ -67,7 +67,7 @@ package enum VolumeSource: Sendable, Hashable {
     case volume(VolumeID)
 }
 
-/// What happens to a volume's data when other data takes its place.
+/// The policy for a volume's old data when the volume is replaced.
 package enum DisplacedData: Sendable, Hashable {
     /// The volume must have no existing data. If its directory exists, even without a readable status, the install fails.
     case none

@@ -124,7 +124,7 @@ package struct SlotMachine: Sendable {
         /// The replica's spec when this start attempt began. If the spec changes meanwhile, a later attempt applies the change.
         package var desired: DesiredSlot
         package var occasion: Occasion
-        /// What the replica was doing before this start attempt began, such as running or waiting out a restart delay.
+        /// The replica's state before this start attempt, such as running or waiting out a restart delay.
         var rest: Rest
         /// The replica's unfinished operation in the journal when this start attempt began, if any.
         package var journal: SlotOperation?

@@ -2,7 +2,7 @@
 ///
 /// Replicas run on the node that has their volumes.
 public struct Volume: Sendable, Hashable {
-    /// Who shares a volume.
+    /// Whether a volume is shared by the app or belongs to one replica.
     public enum Scope: String, Sendable, Hashable, CaseIterable {
         /// All replicas of all services in the app that use this name. They run on one node.
         case app
