@@ -116,13 +116,9 @@ package struct CommandRunner: Sendable {
         return .rollback(item.revision.app, images: item.revision.images, revision: item.id)
     }
 
-    /// Resumes this node's commands that were interrupted by a daemon restart. It keeps watching the store until cancelled,
-    /// because a node that lost its disk receives its pending commands later, from other nodes.
+    /// Resumes this node's commands that were interrupted by a daemon restart. Runs until cancelled.
     func resumePending() async {
-        let controller = Controller(failure: "cannot resume commands", clock: context.clock, logger: context.logger)
-        await controller.run(on: [context.store.changes(in: PendingCommand.table)]) {
-            for command in await pending.interrupted().values { context.jobs.submit { await resume(command) } }
-        }
+        await pending.run { command in context.jobs.submit { await resume(command) } }
     }
 
     private func resume(_ interrupted: PendingCommand) async {
@@ -132,7 +128,7 @@ package struct CommandRunner: Sendable {
         do {
             try await Requester.$current.withValue(Requester(name: interrupted.record.requester)) {
                 try await context.withApp(name) {
-                    guard await pending.interrupted()[name] == interrupted else { return }
+                    guard pending.interrupted()[name] == interrupted else { return }
                     _ = try await execute(interrupted.record) { _ in }
                 }
             }

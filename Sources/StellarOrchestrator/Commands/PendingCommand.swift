@@ -3,6 +3,7 @@ package import StellarState
 import StellarStorage
 import StellarStore
 import StellarSystem
+import Synchronization
 
 /// A command that is still pulling images and has not written its revision yet.
 ///
@@ -50,15 +51,23 @@ extension StorePort {
 }
 
 /// Publishes this node's pending commands, and detects when a newer command supersedes one.
-struct PendingCommands: Sendable {
+final class PendingCommands: Sendable {
     /// How long a command runs before it is written to the store as pending. Faster commands skip that write.
     private static let publishDelay = Duration.milliseconds(200)
 
     let context: OrchestratorContext
     /// The running image lookups and pulls, by app, so that a later delete or deploy on this node can cancel them.
     let pulls = CancellableTasks<String>()
+    /// The records of finished commands that could not be deleted yet, for example on a full disk. They must not be resumed.
+    private let finished = Mutex<[String: AppVersion.Write]>([:])
+    private let controller: Controller
 
     private var store: any StorePort { context.store }
+
+    init(context: OrchestratorContext) {
+        self.context = context
+        controller = Controller(failure: "cannot update pending commands", clock: context.clock, logger: context.logger)
+    }
 
     /// Runs `body`, which executes the command in `record`. If no revision is written within ``publishDelay``, the command
     /// is stored as pending until `body` ends, so that other nodes can see it and a crash does not lose it.
@@ -71,7 +80,7 @@ struct PendingCommands: Sendable {
         let basis = context.cache.current.versions[name]?.command
         return try await pulls.during(name) {
             let result = await withTaskGroup(of: Void.self) { group in
-                group.addTask {
+                group.addTask { [context, store] in
                     guard (try? await context.clock.sleep(for: Self.publishDelay)) != nil,
                         context.cache.current.versions[name]?.command == basis
                     else { return }
@@ -82,22 +91,28 @@ struct PendingCommands: Sendable {
             }
             // The command has finished, so delete its pending record. If the daemon is shutting down, keep the record so
             // that the next start resumes the command.
-            if !Task.isCancelled, store.contains(key, in: PendingCommand.table) { await delete([key]) }
+            if !Task.isCancelled, let row = store.row(key, in: PendingCommand.table) {
+                finished.withLock { $0[name] = PendingCommand(row).write }
+                do { try await deleteObsolete() } catch { controller.wake() }
+            }
             return try result.get()
         }
     }
 
     /// This node's pending commands that no task is running, because the daemon crashed or lost its disk. Keyed by app.
-    ///
-    /// Also deletes obsolete pending records, which would look current again once the store purges a deleted app's
-    /// tombstone.
-    func interrupted() async -> [String: PendingCommand] {
-        let cache = context.cache.current
-        let obsolete = store.rows(in: PendingCommand.table, under: context.node.id).filter {
-            PendingCommand($0).isObsolete(in: cache) && !pulls.isRunning($0.key.child)
+    func interrupted() -> [String: PendingCommand] {
+        store.pendingCommands(on: [context.node.id], context.cache.current).filter {
+            !pulls.isRunning($0.key) && !hasFinished($0.value)
         }
-        if !obsolete.isEmpty { await delete(obsolete.map(\.key)) }
-        return store.pendingCommands(on: [context.node.id], cache).filter { !pulls.isRunning($0.key) }
+    }
+
+    /// Passes interrupted commands to `resume` and deletes obsolete records, until cancelled. It keeps watching the store,
+    /// because a node that lost its disk receives its pending commands later, from other nodes.
+    func run(resume: @Sendable (PendingCommand) -> Void) async {
+        await controller.run(on: [store.changes(in: PendingCommand.table)]) {
+            for command in interrupted().values { resume(command) }
+            try await deleteObsolete()
+        }
     }
 
     /// Throws if the command that this node is running for an app must not write its revision any more.
@@ -139,7 +154,9 @@ struct PendingCommands: Sendable {
             try await withThrowingTaskGroup(of: Result.self) { group in
                 group.addTask { try await body() }
                 group.addTask {
-                    for await names in changes where names.contains(name) { try checkNotSuperseded(name, since: start) }
+                    for await names in changes where names.contains(name) {
+                        try self.checkNotSuperseded(name, since: start)
+                    }
                     throw CancellationError()
                 }
                 defer { group.cancelAll() }
@@ -149,7 +166,20 @@ struct PendingCommands: Sendable {
         }
     }
 
-    private func delete(_ keys: [NestedKey<String>]) async {
-        _ = try? await store.write(keys.map(PendingCommand.table.delete), durability: .lazy)
+    private func hasFinished(_ pending: PendingCommand) -> Bool {
+        finished.withLock { $0[pending.command.app] == pending.write }
+    }
+
+    /// Deletes this node's records of finished or superseded commands. They would look current again once the store purges a
+    /// deleted app's tombstone.
+    private func deleteObsolete() async throws {
+        let cache = context.cache.current
+        let keys = store.rows(in: PendingCommand.table, under: context.node.id).filter { row in
+            let pending = PendingCommand(row)
+            return hasFinished(pending) || pending.isObsolete(in: cache) && !pulls.isRunning(row.key.child)
+        }.map(\.key)
+        guard !keys.isEmpty else { return }
+        try await store.write(keys.map(PendingCommand.table.delete), durability: .lazy)
+        finished.withLock { for key in keys { $0[key.child] = nil } }
     }
 }

@@ -1,3 +1,4 @@
+import StellarAgent
 import StellarCore
 import StellarState
 import Testing
@@ -91,6 +92,21 @@ struct MovingTests {
             test.cluster.setDiskFull(false, on: 0)
             test.wait(60)
             test.expect(test.running, ["shop.db.0 on n1"])
+        }
+    }
+
+    @Test func aDeployThatFailsOnAFullDiskIsNotLeftPending() async throws {
+        try await DatabaseCluster.with { test in
+            for host in test.cluster.hosts { host.faults.delays = [.pull: .seconds(5)] }
+            test.cluster.after(2_000_000_000) { test.cluster.setDiskFull(true, on: 2) }
+            let update = DatabaseCluster.shop { $0.image = "docker.io/library/db:2" }
+            test.expect(test.attempt { try await $0.commands.run(.deploy(update)) { _ in } } != nil, true)
+            test.cluster.setDiskFull(false, on: 2)
+            test.wait(60)
+            guard let daemon = test.cluster.lives[0]?.daemon else { return test.expect("n0", "running") }
+            let cache = daemon.reconciler.cache.current
+            test.expect(daemon.store.pendingCommands(on: ["n2"], cache).count, 0)
+            test.expect(cache.apps["shop"]?.app.services[0].image, "docker.io/library/db:latest")
         }
     }
 
