@@ -14,12 +14,8 @@ extension VolumeKeeper {
             case .commit(let transfer): return try await commit(transfer, &local)
             case .discard(let token): return await discard(token)
             case .accept: return try await checkPrimaries(volumes, local)
+            case .promote: return try await promote(volumes, &local)
             default: try await checkUnused(volumes, local)
-            }
-            // Before promoting any volume, check that this node has data for every requested volume. A partial promotion would
-            // leave a replica's volumes on different nodes.
-            if action == .promote, let volume = volumes.first(where: { local.statuses[$0] == nil }) {
-                throw noData(volume)
             }
             for volume in volumes { try await edit(action, volume, &local) }
         }
@@ -27,15 +23,12 @@ extension VolumeKeeper {
     }
 
     private func edit(_ action: VolumeRequest.Action, _ volume: VolumeID, _ local: inout LocalVolumes) async throws {
-        let blank = VolumeStatus(claim: newClaim(volume, local), role: .primary, createdAt: clock.unixSeconds)
+        let blank = newPrimary(volume, local)
         switch action {
         case .create:
             try checkAbsent(volume, local)
             try await install(.empty, as: blank, &local)
         case .reset: try await install(.empty, as: blank, &local)
-        case .promote:
-            guard let status = local.statuses[volume] else { throw noData(volume) }
-            try await write(status.asPrimary(blank.claim), &local)
         case .undelete(let id):
             guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
                 throw Cause(.notFound, "the trash of \(node) has no item \(id) (see: sctl volumes list --trash)")
@@ -51,8 +44,18 @@ extension VolumeKeeper {
             try await disk.install(.volume(volume), as: status, displaced: .none)
             local.remove(volume)
             local.update(status)
-        case .copy, .move, .prepare, .commit, .discard, .accept: break
+        case .promote, .copy, .move, .prepare, .commit, .discard, .accept: break
         }
+    }
+
+    private func promote(_ volumes: [VolumeID], _ local: inout LocalVolumes) async throws {
+        try await checkUnused(volumes, local)
+        // Check every volume first, because a partial promotion would leave a replica's volumes on different nodes.
+        let statuses = try volumes.map { volume in
+            guard let status = local.statuses[volume] else { throw noData(volume) }
+            return status.asPrimary(newClaim(volume, local))
+        }
+        for status in statuses { try await write(status, &local) }
     }
 
     private func delete(_ volume: VolumeID, _ local: inout LocalVolumes) async throws {
@@ -85,12 +88,8 @@ extension VolumeKeeper {
                 try await stage(token)
                 try await changing(volume.app) { local in
                     try await checkUnused([volume], local)
-                    let blank = VolumeStatus(
-                        claim: newClaim(volume, local),
-                        role: .primary,
-                        createdAt: clock.unixSeconds
-                    )
-                    let status = local.primary(volume).map { $0.asPrimary($0.claim.next(on: node)) } ?? blank
+                    let status =
+                        local.primary(volume).map { $0.asPrimary($0.claim.next(on: node)) } ?? newPrimary(volume, local)
                     try await install(.staged(token: token), as: status, &local)
                 }
             } catch {
@@ -115,6 +114,11 @@ extension VolumeKeeper {
     private func newClaim(_ volume: VolumeID, _ local: LocalVolumes) -> VolumeClaim {
         let epoch = local.catalog.epoch(of: volume) &+ (local.catalog.exists(volume) ? 1 : 0)
         return VolumeClaim(volume: volume, id: newToken(), epoch: epoch, generation: 1, node: node)
+    }
+
+    /// Returns the status for a primary that is unrelated to any earlier data of the volume.
+    private func newPrimary(_ volume: VolumeID, _ local: LocalVolumes) -> VolumeStatus {
+        VolumeStatus(claim: newClaim(volume, local), role: .primary, createdAt: clock.unixSeconds)
     }
 
     private func tombstone(_ volume: VolumeID, _ local: LocalVolumes, renamedTo target: VolumeID? = nil) -> VolumeClaim

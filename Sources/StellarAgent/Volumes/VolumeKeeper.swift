@@ -114,7 +114,7 @@ package actor VolumeKeeper {
             volume,
             catalog: local.catalog,
             holders: store.volumes(of: volume.app).filter { $0.node != node || local.statuses[$0.id] == $0.status },
-            available: Set(await nodes.nodes().filter(\.isAvailable).map(\.id)),
+            available: await nodes.nodes().availableIDs,
             store: store
         )
         if let problem = report.problem(now: clock.unixSeconds) { return VolumeUnavailable(message: problem) }
@@ -142,6 +142,8 @@ package actor VolumeKeeper {
     /// publishes the volume statuses and claims to the cluster store, even if `body` throws.
     func changing<Result>(_ app: String, _ body: (inout LocalVolumes) async throws -> Result) async throws -> Result {
         try await lock.withLock(app) {
+            // The trash is needed too: if the store could not be written, a trash item has this node's only record of a move
+            // or delete.
             var local = LocalVolumes(
                 node: node,
                 statuses: try await disk.volumes(of: app),
@@ -240,6 +242,8 @@ package actor VolumeKeeper {
         var failure: (any Error)?
         for app in apps.sorted() {
             do {
+                // Take the lock twice. Stopping a replica waits for its start, which needs the lock, and must not be delayed by
+                // a slow or failed cleanup.
                 let fenced = try await changing(app) { $0.fenced }
                 if !fenced.isEmpty { try await fence(fenced) }
                 try await changing(app) { local in
@@ -266,7 +270,7 @@ package actor VolumeKeeper {
     /// - Parameter accepted: Volumes whose new node has just confirmed that it has the primary. They are passed directly,
     ///   because the store cannot record the confirmation if this node's disk is full.
     func cleanUp(_ local: inout LocalVolumes, of app: String, accepted: [VolumeID] = []) async throws {
-        let available = Set(await nodes.nodes().filter(\.isAvailable).map(\.id))
+        let available = await nodes.nodes().availableIDs
         let (holders, catalog) = (store.volumes(of: app), local.catalog)
         func isSafe(_ volume: VolumeID) -> Bool {
             let report = VolumeReport(volume, catalog: catalog, holders: holders, available: available, store: store)

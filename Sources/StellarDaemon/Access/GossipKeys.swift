@@ -67,7 +67,7 @@ struct GossipKeys: Sendable {
             // The key of a cluster that was open before has no time.
             guard records.store.hasSynced, await !isAlone() else { return false }
         }
-        return await cluster.nodes().filter(\.isAvailable).map(\.id).min() == cluster.own.id
+        return await cluster.nodes().availableIDs.min() == cluster.own.id
     }
 
     private func isAlone() async -> Bool {

@@ -51,7 +51,7 @@ struct RolloutDriver {
         // After `sctl apps rollout resume`, restart the failed replicas once, because the user may have fixed the cause.
         var retriesFailed = watcher?.command == .rollout(name, .resume)
         while let (desired, version) = try await dispatchLatest() {
-            let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
+            let available = await context.nodes().availableIDs
             var replicas = updated.filter { available.contains($0.node) && deferred[$0.id] != $0.node }
             for (index, replica) in replicas.enumerated() {
                 replicas[index].status = context.store.status(of: replica.id, on: replica.node)

@@ -111,7 +111,7 @@ struct Scheduler {
         input.cordoned = Set(
             nodes.filter { $0.isAvailable && excluded[$0.id] == nil && store.schedule(of: $0.id) != nil }.map(\.id)
         )
-        input.responding = Set(unavailable.filter(\.isAvailable).map(\.id))
+        input.responding = unavailable.availableIDs
         input.before = apps[app]?.app
         input.homes = context.cache.volumeCatalog(of: app).homes
         input.takenPorts = PortTable.taken(by: apps.values, without: app)

@@ -153,3 +153,8 @@ package struct NodeView: Sendable, Hashable {
         return message
     }
 }
+
+extension [NodeView] {
+    /// The ids of the nodes that commands can be sent to; see ``NodeView/isAvailable``.
+    package var availableIDs: Set<String> { Set(filter(\.isAvailable).map(\.id)) }
+}
