@@ -211,7 +211,8 @@ import Testing
             try await unpack("whole")
             try await shell(in: folder, "cmp file '\(host.folders.staged(id, token: "whole"))/data/file'")
             for name in ["cut", "unmarked", "junk"] {
-                await #expect(throws: (any Error).self, "\(name)") { try await unpack(name) }
+                let error = await #expect(throws: Cause.self, "\(name)") { try await unpack(name) }
+                #expect(error?.message.contains("nothing was changed") == true, "\(name)")
             }
             await #expect(throws: Cause.self) { try await unpack("whole", digest: .sha256([1] as [UInt8])) }
         }

@@ -306,6 +306,9 @@ public nonisolated struct VolumeTrashItem: Sendable {
   /// Clears the value of `updatedAt`. Subsequent reads from it will return its default value.
   public mutating func clearUpdatedAt() {self._updatedAt = nil}
 
+  /// The data was the primary until it was deleted, replaced or moved away.
+  public var wasPrimary: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -354,10 +357,10 @@ public nonisolated struct VolumeUndeleteRequest: Sendable {
   /// The full name of the volume.
   public var name: String = String()
 
-  /// The id of a TrashItem. Empty means the volume's newest item.
+  /// The id of a TrashItem. Empty means the item with the newest data, which is normally the last primary.
   public var item: String = String()
 
-  /// Required if the volume exists, because its data is replaced.
+  /// Required unless the volume is deleted and the item was its last primary, because writes can be lost.
   public var confirmed: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -799,7 +802,7 @@ nonisolated extension VolumeVolume.Use: SwiftProtobuf._ProtoNameProviding {
 
 nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".TrashItem"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}volume\0\u{1}node\0\u{1}reason\0\u{3}trashed_at\0\u{3}updated_at\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{1}volume\0\u{1}node\0\u{1}reason\0\u{3}trashed_at\0\u{3}updated_at\0\u{3}was_primary\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -813,6 +816,7 @@ nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._Mes
       case 4: try { try decoder.decodeSingularStringField(value: &self.reason) }()
       case 5: try { try decoder.decodeSingularMessageField(value: &self._trashedAt) }()
       case 6: try { try decoder.decodeSingularMessageField(value: &self._updatedAt) }()
+      case 7: try { try decoder.decodeSingularBoolField(value: &self.wasPrimary) }()
       default: break
       }
     }
@@ -841,6 +845,9 @@ nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._Mes
     try { if let v = self._updatedAt {
       try visitor.visitSingularMessageField(value: v, fieldNumber: 6)
     } }()
+    if self.wasPrimary != false {
+      try visitor.visitSingularBoolField(value: self.wasPrimary, fieldNumber: 7)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -851,6 +858,7 @@ nonisolated extension VolumeTrashItem: SwiftProtobuf.Message, SwiftProtobuf._Mes
     if lhs.reason != rhs.reason {return false}
     if lhs._trashedAt != rhs._trashedAt {return false}
     if lhs._updatedAt != rhs._updatedAt {return false}
+    if lhs.wasPrimary != rhs.wasPrimary {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -11,8 +11,8 @@ extension VolumeVolume: JSONMessage {
 extension VolumeTrashItem: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "volume": volume, "node": node, "item": id, "reason": reason, "trashed_at": trashedAt,
-            "updated_at": updatedAt,
+            "volume": volume, "node": node, "item": id, "was_primary": wasPrimary, "reason": reason,
+            "trashed_at": trashedAt, "updated_at": updatedAt,
         ]
     }
 }

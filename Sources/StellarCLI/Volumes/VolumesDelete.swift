@@ -130,18 +130,22 @@ struct VolumesPrune: Verb {
         let volumes = Set(unused.map(\.id)).sorted()
         let console = console
         let failures = try await withClient(limit: nil) { client in
-            var failures: [String] = []
+            var failures: [(volume: String, error: RPCError)] = []
             for volume in volumes {
                 do {
                     let outcome = try await client.volumes.delete(volume)
                     if isTable { console.print("deleted \(volume) on \(outcome.nodeList)".singleLine) }
                 } catch let error as RPCError {
-                    failures.append("\(volume): \(error.message)".singleLine)
+                    failures.append((volume, error))
                 }
             }
             return failures
         }
         if failures.count < volumes.count { console.note(VolumesDelete.undoHint("VOLUME")) }
-        if !failures.isEmpty { throw Failure(failures, status: .failure) }
+        guard let first = failures.first else { return }
+        throw Failure(
+            failures.map { "\($0.volume): \($0.error.message)".singleLine },
+            status: SctlExit(first.error.code)
+        )
     }
 }

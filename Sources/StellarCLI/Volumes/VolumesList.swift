@@ -22,6 +22,8 @@ struct VolumesList: Verb {
 
             USE is 'used' if a replica mounts the volume, 'stopped' if its service is stopped or scaled down, and 'unused' if no \
             service has it. It is 'unknown' if the contacted node cannot tell yet.
+
+            With --trash, PRIMARY says whether the data was the primary until it was deleted, replaced or moved away.
             """
     )
 
@@ -74,10 +76,11 @@ struct VolumesList: Verb {
 
     /// - Parameter now: seconds since 1970.
     static func table(_ trash: [VolumeTrashItem], now: Int64) -> String {
-        var table = Table(["VOLUME", "NODE", "ITEM", "REASON", "TRASHED", "AGE"], minimumWidth: 8)
+        var table = Table(["VOLUME", "NODE", "ITEM", "PRIMARY", "REASON", "TRASHED", "AGE"], minimumWidth: 8)
         for item in trash {
             table.add([
-                item.volume, item.node, item.id, item.reason, item.trashedAt.ago(now: now),
+                item.volume, item.node, item.id, item.wasPrimary ? "yes" : "no", item.reason,
+                item.trashedAt.ago(now: now),
                 item.updatedAt.age(now: now),
             ])
         }

@@ -77,7 +77,7 @@ struct VolumesUndelete: Verb {
         usage: "sctl [global options] volumes undelete <volume> [--item <id>] [--yes]",
         discussion: """
             The trash keeps data that was deleted, replaced or moved away for a day, if disk space allows. The data becomes the \
-            primary, on the node that has it. --yes is needed only if the volume still exists.
+            primary, on the node that has it. --yes is needed if the volume still exists, or if the data was not its last primary.
 
               sctl volumes list --trash
               sctl volumes undelete shop.data

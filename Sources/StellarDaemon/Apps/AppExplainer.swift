@@ -94,9 +94,15 @@ struct AppExplainer {
     private func summary(_ slots: [(slot: ContainerID, node: String)]) -> String {
         let running = slots.count { picture.isRunning($0.slot, on: $0.node) }
         let name = selection.description
+        // A replica on an unreachable node may still be running.
+        let unknown = slots.count { !picture.node($0.node).isAvailable }
+        if slots.count == 1, unknown == 1 {
+            return "\(name): the state of its container is unknown, because \(slots[0].node) is not reachable."
+        }
         if slots.count == 1 { return "\(name): its container \(running == 1 ? "runs" : "does not run")." }
         if running == slots.count { return "\(name): all of \(count(running)) run." }
-        return "\(name): \(running) of \(count(slots.count)) \(running == 1 ? "runs" : "run")."
+        let rest = unknown == 0 ? "" : "; the state of \(unknown) is unknown"
+        return "\(name): \(running) of \(count(slots.count)) \(running == 1 ? "runs" : "run")\(rest)."
     }
 
     private func count(_ number: Int) -> String { number == 1 ? "1 container" : "\(number) containers" }

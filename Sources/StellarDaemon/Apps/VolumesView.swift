@@ -17,7 +17,7 @@ struct VolumesView: Sendable {
         guard !users.isEmpty else { return [:] }
         let catalog = cache.volumeCatalog(of: desired.app.name)
         let holders = Dictionary(grouping: cache.store.volumes(of: desired.app.name), by: \.id)
-        let available = Set(nodes.filter(\.isAvailable).map(\.id))
+        let available = nodes.availableIDs
         var problems: [ContainerID: [String]] = [:]
         for (replica, volumes) in users {
             // A volume without any claim is about to get one.
@@ -136,6 +136,7 @@ extension VolumeTrashItem {
         volume = "\(item.status.volume)"
         self.node = node
         reason = item.reason.rawValue
+        wasPrimary = item.wasPrimary
         trashedAt.seconds = item.time
         updatedAt.seconds = item.status.updatedAt ?? item.time
     }

@@ -159,7 +159,17 @@ struct HostVolumes: VolumePort {
     /// Unpacks a tar archive, which may be compressed with gzip or zstd, into a volume's staging directory.
     ///
     /// - Parameter next: returns the next bytes of the archive, and finally its end.
+    /// - Throws: ``Cause``, whose message tells the user that the volume is unchanged.
     func unpack(_ id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
+        do {
+            try await stageArchive(of: id, token: token, next)
+        } catch {
+            let cause = Cause(of: error)
+            throw Cause(cause.code, "cannot restore volume \(id), so nothing was changed: \(cause.message)")
+        }
+    }
+
+    private func stageArchive(of id: VolumeID, token: String, _ next: () async throws -> ArchivePart?) async throws {
         let target = try await VolumeFolders.blocking { try folders.stage(id, token: token) }
         var hasher = ContentHasher(.sha256)
         var hasEnded = false
@@ -178,7 +188,7 @@ struct HostVolumes: VolumePort {
         }
         let digest = hasher.finish()
         guard hasEndMarker, hasEnded, expected ?? digest == digest else {
-            throw Cause(.dataLoss, "the archive of \(id) is not complete; nothing was changed")
+            throw Cause(.dataLoss, "the archive is not complete")
         }
     }
 }

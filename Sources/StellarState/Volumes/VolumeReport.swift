@@ -22,6 +22,8 @@ package struct VolumeReport: Sendable {
     /// The nodes that have a primary, copy or diverged data of the volume, with the newest data first and diverged data last.
     package let holders: [NodeVolume]
     package let condition: Condition
+    /// Whether the primary's node was removed with `sctl cluster forget`, and has not come back.
+    package let isOnForgottenNode: Bool
 
     /// Determines the condition of `volume` from its claims in `catalog` and the nodes' reports.
     ///
@@ -44,6 +46,7 @@ package struct VolumeReport: Sendable {
             return holder
         }
         self.holders = own.filter { $0.status.role != .diverged } + own.filter { $0.status.role == .diverged }
+        isOnForgottenNode = primary?.node.map { !available.contains($0) && store.isForgotten($0) } ?? false
         guard let primary, let node = primary.node else {
             condition = catalog.exists(volume) ? .conflict : .deleted
             return
@@ -78,7 +81,10 @@ package struct VolumeReport: Sendable {
         case .conflict:
             let nodes = claims.filter(\.hasData).compactMap(\.node).sorted().joined(separator: " and ")
             return "volume \(volume) has different data on \(nodes), because both used it during a network partition. "
-                + "Choose one (the other is kept): sctl volumes promote \(volume) --node NODE"
+                + "\(sizeHint). Choose one (the other is kept): sctl volumes promote \(volume) --node NODE"
+        case .unreachable where isOnForgottenNode:
+            return "volume \(volume) is on \(node), which was removed from the cluster. "
+                + choices("If you have a backup, restore it: sctl volumes restore \(volume) --node NODE", now: now)
         case .unreachable:
             return "volume \(volume) is on \(node), which is not reachable. " + choices("Wait for \(node)", now: now)
         case .missing:
@@ -87,12 +93,17 @@ package struct VolumeReport: Sendable {
         }
     }
 
-    private func choices(_ wait: String, now: Int64) -> String {
+    private func choices(_ first: String, now: Int64) -> String {
         let promotions = others.map { holder in
-            "Or use \(Self.describe(holder, now: now)): sctl volumes promote \(volume) --node \(holder.node). "
+            "Or use \(Self.describe(holder, now: now)): sctl volumes promote \(volume) --node \(holder.node)"
         }
-        return "\(wait). \(promotions.joined())Or start with an empty volume: sctl volumes reset \(volume)"
+        let hint = others.contains { $0.status.role == .diverged } ? [sizeHint] : []
+        return ([first] + promotions + hint + ["Or start with an empty volume: sctl volumes reset \(volume)"])
+            .joined(separator: ". ")
     }
+
+    /// Advice to show wherever diverged data is offered. Such data can be anything from empty to the only complete copy.
+    package var sizeHint: String { "To see how much data each node has: sctl volumes list --size \(volume)" }
 
     /// Describes a node's copy or diverged data to the user, such as `the copy on ctr-01 (5 minutes old)`.
     package static func describe(_ holder: NodeVolume, now: Int64) -> String {
@@ -110,8 +121,9 @@ package struct VolumeReport: Sendable {
     package func warnings(standby: StandbyPolicy?, now: Int64) -> [String] {
         guard condition == .ready else { return [] }
         var warnings = others.filter { $0.status.role == .diverged }.map { holder in
-            "\(holder.node) has diverged data of volume \(volume), which may contain writes that the primary lacks. To save it: "
-                + "sctl volumes backup \(volume) --node \(holder.node). To delete it: sctl volumes delete \(volume) --node \(holder.node)"
+            "\(holder.node) has diverged data of volume \(volume), which may contain writes that the primary lacks. "
+                + "\(sizeHint). To save the diverged data: sctl volumes backup \(volume) --node \(holder.node). "
+                + "To delete it: sctl volumes delete \(volume) --node \(holder.node)"
         }
         guard let standby, let created = holders.first(where: { $0.node == primary?.node })?.status.createdAt else {
             return warnings
@@ -147,7 +159,7 @@ extension LiveAppCache {
     package func volumeReports(of app: String? = nil, nodes: [NodeView]) -> [VolumeReport] {
         let catalog = volumeCatalog(of: app)
         let holders = Dictionary(grouping: store.volumes(of: app), by: \.id)
-        let available = Set(nodes.filter(\.isAvailable).map(\.id))
+        let available = nodes.availableIDs
         return Set(catalog.volumes.filter(catalog.exists)).union(holders.keys).sorted().map {
             VolumeReport($0, catalog: catalog, holders: holders[$0] ?? [], available: available, store: store)
         }

@@ -82,12 +82,14 @@ package struct TrashedVolume: StoredValue {
         self.time = time
     }
 
+    /// Whether the data was the volume's primary until it was deleted, replaced or moved away.
+    package var wasPrimary: Bool { status.role == .primary || !status.handover.isEmpty }
+
     /// Orders the items of one volume by their data. The time in the trash says little, because a delete trashes all copies.
     package func hasOlderData(than other: TrashedVolume) -> Bool {
         func rank(_ item: TrashedVolume) -> (UInt32, UInt32, Int, UInt64, Int64) {
             let status = item.status
-            let wasPrimary = status.role == .primary || !status.handover.isEmpty
-            return (status.claim.epoch, status.claim.generation, wasPrimary ? 1 : 0, status.sequence, item.time)
+            return (status.claim.epoch, status.claim.generation, item.wasPrimary ? 1 : 0, status.sequence, item.time)
         }
         return rank(self) < rank(other)
     }

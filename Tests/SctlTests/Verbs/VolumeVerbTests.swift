@@ -98,6 +98,20 @@ struct VolumeVerbTests {
         }
     }
 
+    @Test func pruneAndDeleteExitWithTheSameCodeIfANodeIsDown() async throws {
+        try await ScriptedDaemon.with { daemon in
+            [
+                listing([row("shop.old", .unreachable, .unused)], on: daemon),
+                daemon.unary(Methods.delete) { (_: VolumeDeleteRequest) -> VolumeOutcome in
+                    throw RPCError(.unavailable, "a is dead")
+                },
+            ]
+        } _: { address, _ in
+            #expect(await Transcript().sctl("-a", address, "volumes", "delete", "shop.old") == .unavailable)
+            #expect(await Transcript().sctl("-a", address, "volumes", "prune", "--yes") == .unavailable)
+        }
+    }
+
     @Test func onlyYesConfirmsALossOfData() async throws {
         let result = outcome("shop.data", notes: ["some writes are lost"])
         try await ScriptedDaemon.with { daemon in
