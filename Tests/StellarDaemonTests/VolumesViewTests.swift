@@ -72,7 +72,7 @@ struct VolumesViewTests {
             #expect(try await view(nodes).list(.with { $0.node = "n2" }).problems == [problem])
             #expect(try await view(nodes).list(.with { $0.node = "n1" }).problems == [])
 
-            // Forgetting the node changes nothing about that.
+            // Forgetting the node does not make the choice, but waiting for it is no longer an option.
             for isForgotten in [false, true] {
                 for value in [[UInt8(1)], nil] where isForgotten {
                     try await nodes["n1"].store.write([StoreChange(Tables.nodeInfo.storeKey("n2"), value)])
@@ -82,6 +82,8 @@ struct VolumesViewTests {
                     why.last?.hasPrefix("demo.db.0 waits for a volume: volume demo.data is on n2") == true,
                     "\(why)"
                 )
+                #expect(why.first == "demo: the state of its container is unknown, because n2 is not reachable.")
+                #expect(why.last?.contains("Wait for n2") == !isForgotten, "\(why)")
                 #expect(!why.contains { $0.contains("takes it over") || $0.contains("cluster forget") }, "\(why)")
                 let status = try await nodes["n1"].view.application("demo").services[0].status
                 #expect(status.volumeProblems.count == 1)
@@ -132,6 +134,29 @@ struct VolumesViewTests {
             let health = try await view(nodes).health
             #expect(health.problems == [])
             #expect(health.warnings.map { $0.prefix(20) } == ["n2 has diverged data"])
+            let hint = "sctl volumes list --size demo.data"
+            #expect(health.warnings.first?.contains(hint) == true)
+            await expectError(hint) {
+                try await nodes["n1"].apps.volumes.promote("demo.data", on: "n2", isConfirmed: false)
+            }
+            nodes.takeDown("n3")
+            #expect(try await view(nodes).list(VolumeListRequest()).problems.first?.contains(hint) == true)
+        }
+    }
+
+    @Test func theTrashShowsWhichItemWasThePrimary() async throws {
+        try await FakeNodes.with { nodes in
+            let claim = VolumeClaim(volume: data, id: "a", epoch: 0, generation: 1, node: "n2")
+            // A delete marks the primary and its copies as diverged. Only the primary records the deletion.
+            let copy = VolumeStatus(claim: claim, role: .diverged, createdAt: 0)
+            var primary = copy
+            primary.handover = [VolumeClaim(volume: data, id: "b", epoch: 1, generation: 1, node: nil)]
+            for (node, status) in [("n2", primary), ("n3", copy)] {
+                let item = TrashedVolume(id: node, status: status, reason: .deleted, time: 0)
+                try await nodes["n1"].store.write([Tables.volumeTrash.put(item, at: NestedKey(node, item.id))])
+            }
+            let trash = try await view(nodes).list(.with { $0.trash = true }).trash
+            #expect(trash.map { "\($0.node) \($0.wasPrimary)" } == ["n3 false", "n2 true"])
         }
     }
 

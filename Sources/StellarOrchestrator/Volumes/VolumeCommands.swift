@@ -158,7 +158,7 @@ package struct VolumeCommands: Sendable {
     ///   - isConfirmed: false only throws an error that says what would be lost.
     package func promote(_ name: String, on node: String?, isConfirmed: Bool) async throws -> Outcome {
         let all = try await group(named: name)
-        let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
+        let available = await context.nodes().availableIDs
         let first = all.first { $0.condition != .ready } ?? all[0]
         let newest = first.condition == .conflict ? nil : first.others.first { available.contains($0.node) }?.node
         guard let node = node ?? newest else {
@@ -224,16 +224,15 @@ package struct VolumeCommands: Sendable {
         try checkAccess(to: [volume])
         await context.dispatcher.catchUp(volume.app)
         let catalog = context.cache.volumeCatalog(of: volume.app)
-        let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
         let report = VolumeReport(
             volume,
             catalog: catalog,
             holders: context.store.volumes(of: volume.app),
-            available: available,
+            available: await context.nodes().availableIDs,
             store: context.store
         )
         let time = WallClock.rfc3339(found.status.updatedAt ?? found.time)
-        // Only the primary that was deleted last has everything.
+        // No writes are lost only if the volume is deleted and this item was its last primary.
         let isComplete = found.status.handover.contains { $0.node == nil && catalog.claims(of: volume) == [$0] }
         let losses =
             isComplete
@@ -262,9 +261,11 @@ package struct VolumeCommands: Sendable {
         }
         _ = try await availableNode(node)
         guard isConfirmed || losses.isEmpty else {
+            let diverged = reports.first { $0.others.contains { $0.status.role == .diverged } }
+            let hint = diverged.map { ". \($0.sizeHint)" } ?? ""
             throw AppError(
                 .failedPrecondition,
-                "this can lose data: \(losses.joined(separator: "; ")). To go ahead, add --yes"
+                "this can lose data: \(losses.joined(separator: "; "))\(hint). To go ahead, add --yes"
             )
         }
         let volumes = reports.map(\.volume)
@@ -315,20 +316,22 @@ package struct VolumeCommands: Sendable {
         if node == nil, report.condition == .conflict {
             throw AppError(.failedPrecondition, report.problem(now: context.clock.unixSeconds) ?? "")
         }
-        var home = report.primary?.node
+        let home = report.primary?.node
         // Decide whether this deletes the whole volume or only one copy. If the primary's node has lost the primary and
         // holds only a copy or diverged data, deleting that data does not delete the volume.
         let deletesVolume = node == nil || node == home && !report.others.contains { $0.node == node }
         if deletesVolume { try checkUnused(volume) }
-        if node == nil, report.condition == .unreachable, home.map(context.store.isForgotten) == true {
-            // The primary's node was removed with `sctl cluster forget` and cannot perform the delete. Create an empty
-            // primary on this node, so that the volume can be deleted here.
-            try await perform(.reset, [volume], on: context.node.id) { _ in }
-            home = context.node.id
-        }
         let nodes = node.map { [$0] } ?? [home].compactMap { $0 } + report.others.map(\.node).filter { $0 != home }
-        for node in nodes { _ = try await availableNode(node) }
-        for node in nodes { try await perform(.delete, [volume], on: node) { _ in } }
+        let lostPrimary = node == nil && report.isOnForgottenNode ? report.primary : nil
+        let remaining = nodes.filter { $0 != lostPrimary?.node }
+        for node in remaining { _ = try await availableNode(node) }
+        if let lost = lostPrimary {
+            // A node that was removed with `sctl cluster forget` cannot record the deletion, so this node does.
+            let tombstone = VolumeClaim(volume: volume, id: lost.id, epoch: lost.epoch &+ 1, generation: 1, node: nil)
+            do { try await context.store.write([tombstone.write]) } catch { throw AppError(of: error) }
+            context.cache.refresh(volume.app)
+        }
+        for node in remaining { try await perform(.delete, [volume], on: node) { _ in } }
         return nodes.map { Outcome(volumes: [volume], node: $0) }
     }
 

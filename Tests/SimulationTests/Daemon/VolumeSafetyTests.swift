@@ -100,6 +100,35 @@ struct VolumeSafetyTests {
         }
     }
 
+    @Test func deletingTheVolumeOfAForgottenNodeLeavesNoEmptyPrimary() async throws {
+        try await DatabaseCluster.with { test in
+            test.run(.copy("shop.data", to: "n1"))
+            let copied = test.writes(on: 1)
+            test.run(.stop("shop"))
+            test.cluster.powerOff(0)
+            test.wait(60)
+            test.run { _ = try await $0.context.store.write([Tables.nodeInfo.put(nil, at: "n0")]) }
+
+            // A delete that fails changes nothing.
+            test.cluster.cutOff(1)
+            test.wait(60)
+            test.run(refusal: "n1") { _ = try await $0.volumes.delete("shop.data", on: nil) }
+            test.cluster.reconnect()
+            test.wait(60)
+            test.expect(Array(test.roles.dropFirst()), ["copy", "none"])
+
+            // Undelete brings back the copy, and warns that it is not the primary.
+            test.run(.delete("shop.data", node: nil))
+            test.wait(5)
+            test.run(refusal: "on n1, and all later writes are lost") {
+                _ = try await $0.volumes.undelete("shop.data", item: nil, isConfirmed: false)
+            }
+            test.run(.undelete("shop.data"))
+            test.expect(Array(test.roles.dropFirst()), ["primary", "none"])
+            test.expect(test.writes(on: 1), copied)
+        }
+    }
+
     @Test func aDrainDoesNotLeaveTheVolumeOfAnImageBehind() async throws {
         let app = DatabaseCluster.shop { service in
             service.image = SimulatedHost.imageWithVolume + ":latest"
