@@ -121,8 +121,8 @@ package actor VolumeKeeper {
         guard let home = report.primary?.node, home != node else {
             return VolumeUnavailable(
                 message:
-                    "\(node) cannot create volume \(volume), because it has or had other data under that name. Use that data: "
-                    + "sctl volumes promote \(volume) --node \(node). Or start with an empty volume: sctl volumes reset \(volume)"
+                    "\(node) will not create volume \(volume) empty, because it has a record of earlier data. To use that data: "
+                    + "sctl volumes promote \(volume) --node \(node). To start empty: sctl volumes reset \(volume)"
             )
         }
         return VolumeUnavailable(

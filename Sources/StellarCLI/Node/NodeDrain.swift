@@ -22,7 +22,7 @@ struct NodeDrain: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: NodeArgument
 
-    @Flag(help: "Also move volumes, including those of stopped services.")
+    @Flag(help: "Also move the volumes of running and stopped services. Unused volumes stay.")
     var withVolumes = false
 
     @Option(
@@ -68,7 +68,7 @@ struct NodeDrain: Verb {
         let staying = left.filter { !$0.global }.map(\.id)
         guard staying.isEmpty else {
             let advice =
-                !withVolumes && volumes.contains { $0.use == .inUse && !$0.global }
+                volumes.contains { $0.use == .inUse && !$0.global }
                 ? "To move replicas with their volumes: sctl node drain \(node) --with-volumes"
                 : "Change their app files, or stop them with sctl apps stop, and drain again"
             let summary = "\(node) still runs \(staying.joined(separator: ", ")). \(advice)"
@@ -134,7 +134,8 @@ struct NodeDrain: Verb {
                 for line in ["moved \(outcome.volumeList) to \(outcome.nodeList)"] + outcome.notes {
                     console.note(line.singleLine)
                 }
-            case .failure(let error): failures.append("cannot move \(volume.id): \(error.message)".singleLine)
+            case .failure(let error):
+                failures.append("the move of \(volume.id) did not finish: \(error.message)".singleLine)
             }
         }
         return failures

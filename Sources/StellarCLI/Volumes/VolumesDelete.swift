@@ -73,7 +73,7 @@ struct VolumesDelete: Verb {
     @OptionGroup var argument: VolumeArgument
 
     @Option(
-        help: ArgumentHelp("Delete only this node's data. Default: all nodes.", valueName: "node"),
+        help: ArgumentHelp("Delete only this node's copy or diverged data.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?

@@ -122,6 +122,11 @@ extension AppDecoder {
                 (users[volume.name] ?? []).lazy.compactMap { other -> String? in
                     let start = "shares volume \(quoted(volume.name)) with service \(quoted(other.service.name)), so "
                     if volume.contains(other.volume) { return start + "one \"subpath\" must not be inside the other" }
+                    if volume.scope == nil, service.duplicates(other.service), volume.writesSamePath(as: other.volume) {
+                        return start
+                            + "two copies of one program would write to it, which corrupts a database. Give each "
+                            + "service its own volume name. To share the volume anyway, use \"scope\": \"app\""
+                    }
                     if service.userNamespace != other.service.userNamespace {
                         return start + "both need the same \"userns\""
                     }
@@ -135,7 +140,19 @@ extension AppDecoder {
     }
 }
 
+extension Service {
+    /// Whether both services run the same command from the same image.
+    fileprivate func duplicates(_ other: Service) -> Bool {
+        image == other.image && process.args == other.process.args && process.entrypoint == other.process.entrypoint
+            && process.command == other.process.command
+    }
+}
+
 extension Volume {
+    fileprivate func writesSamePath(as other: Volume) -> Bool {
+        !readOnly && !other.readOnly && subpath == other.subpath && destination.pathParts == other.destination.pathParts
+    }
+
     /// Whether one of two directories of a volume is inside the other. A container with the outer one could replace the inner one
     /// with a symlink, and the other container would then mount a directory of the host.
     fileprivate func contains(_ other: Volume) -> Bool {

@@ -74,7 +74,7 @@ package struct ReplicaRestarter: Sendable {
         wokenBy alarm: Alarm
     ) async -> [SlotFailure] {
         let clock = context.clock
-        let available = Set(await context.nodes().filter(\.isAvailable).map(\.id))
+        let available = await context.nodes().availableIDs
         // Compute how long to wait from each service's health check. If the spec has none, the image may define one whose
         // timings only the replica's node knows, so assume the default timings.
         let checks = ids.map { desired.app.service(named: $0.service)?.healthCheck ?? HealthCheck(probe: .none) }

@@ -43,7 +43,7 @@ extension DesiredApp {
         for service in app.services { try checkKeepsMounts(of: service, previous: previous, catalog: catalog) }
     }
 
-    /// Throws if a service would find other data at a path, or its data at another path.
+    /// Throws if a service would no longer write to a volume that has its data, or would mount that volume at another path.
     private func checkKeepsMounts(of service: Service, previous: DesiredApp?, catalog: VolumeCatalog) throws {
         guard let before = previous?.app.service(named: service.name) else { return }
         func data(_ mount: Volume) -> [String] {
@@ -64,16 +64,15 @@ extension DesiredApp {
                         )
                     ) == claim.volume
             }
-            guard hasData,
-                let new = added.first(where: {
-                    data($0) == data(old) || $0.destination.pathParts == old.destination.pathParts
-                })
-            else { continue }
+            let new = added.first { data($0) == data(old) || $0.destination.pathParts == old.destination.pathParts }
+            guard hasData, new != nil || !old.readOnly else { continue }
+            let change =
+                new.map { "would now mount \"\($0.name)\" at \($0.destination), so it may not find that data" }
+                ?? "would no longer mount it, so it would start without that data"
             throw AppError(
                 .failedPrecondition,
-                "\(app.name).\(service.name) has its data in volume \"\(old.name)\" at \(old.destination), but would now mount "
-                    + "\"\(new.name)\" at \(new.destination), so it may not find that data. If you intend this, deploy with "
-                    + "--allow-empty-volumes"
+                "\(app.name).\(service.name) has its data in volume \"\(old.name)\" at \(old.destination), but \(change). "
+                    + "If you intend this, add --allow-empty-volumes"
             )
         }
     }

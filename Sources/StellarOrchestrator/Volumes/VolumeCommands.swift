@@ -178,10 +178,9 @@ package struct VolumeCommands: Sendable {
             }
             let source = VolumeReport.describe(holder, now: context.clock.unixSeconds)
             let writes =
-                holder.status.updatedAt.map { "all writes after \(WallClock.rfc3339($0))" }
-                ?? "all writes that it lacks"
-            return
-                "volume \(report.volume) continues from \(source), and \(writes) are lost"
+                holder.status.updatedAt.map { "and all writes after \(WallClock.rfc3339($0)) are lost" }
+                ?? "without the writes made on other nodes, whose data is kept as diverged"
+            return "volume \(report.volume) continues from \(source), \(writes)"
         }
         return try await replacePrimary(of: group, by: .promote, on: node, losses: losses, isConfirmed: isConfirmed)
     }
@@ -195,7 +194,10 @@ package struct VolumeCommands: Sendable {
         let broken = named.filter { $0.condition != .ready }
         let reports = broken.isEmpty ? named : broken
         _ = try await group(named: name)
-        let losses = reports.map { "volume \($0.volume) starts empty, without any of its data" }
+        let losses = reports.map { report in
+            let copy = report.others.first.map { ", although \($0.node) has data that you could promote instead" }
+            return "volume \(report.volume) starts empty\(copy ?? "")"
+        }
         let home = reports[0].condition == .unreachable ? nil : reports[0].primary?.node
         var chosen = node ?? home
         if chosen == nil {
@@ -305,7 +307,7 @@ package struct VolumeCommands: Sendable {
 
     /// Moves a volume's data to the trash.
     ///
-    /// - Parameter node: nil deletes the volume with all of its copies. Otherwise only that node's data is deleted.
+    /// - Parameter node: nil deletes the volume with all of its copies. Otherwise only that node's copy or diverged data is deleted.
     /// - Returns: one outcome for each node.
     package func delete(_ name: String, on node: String?) async throws -> [Outcome] {
         let report = try await report(named: name)
@@ -317,10 +319,14 @@ package struct VolumeCommands: Sendable {
             throw AppError(.failedPrecondition, report.problem(now: context.clock.unixSeconds) ?? "")
         }
         let home = report.primary?.node
-        // Decide whether this deletes the whole volume or only one copy. If the primary's node has lost the primary and
-        // holds only a copy or diverged data, deleting that data does not delete the volume.
-        let deletesVolume = node == nil || node == home && !report.others.contains { $0.node == node }
-        if deletesVolume { try checkUnused(volume) }
+        // The primary's node may have lost the primary, and hold only a copy or diverged data. That can be deleted.
+        if let node, node == home, !report.others.contains(where: { $0.node == node }) {
+            throw AppError(
+                .failedPrecondition,
+                "\(node) has the primary of volume \(volume), not a copy. To delete the volume and all of its copies, leave out --node"
+            )
+        }
+        if node == nil { try checkUnused(volume) }
         let nodes = node.map { [$0] } ?? [home].compactMap { $0 } + report.others.map(\.node).filter { $0 != home }
         let lostPrimary = node == nil && report.isOnForgottenNode ? report.primary : nil
         let remaining = nodes.filter { $0 != lostPrimary?.node }

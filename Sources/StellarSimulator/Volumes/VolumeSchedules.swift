@@ -97,6 +97,7 @@ struct VolumeSchedules {
         case 1:
             var worker = database
             worker.name = "worker"
+            worker.process.args = ["work"]
             worker.volumes.append(Volume(name: "media", destination: "/media"))
             others = [worker]
         case 2:

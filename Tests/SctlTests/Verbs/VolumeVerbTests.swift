@@ -228,7 +228,7 @@ struct VolumeVerbTests {
         } _: { address, _ in
             let transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "node", "drain", "a", "--with-volumes") == .conflict)
-            #expect(transcript.error.contains("cannot move shop.idle: no room"), "\(transcript.error)")
+            #expect(transcript.error.contains("the move of shop.idle did not finish: no room"), "\(transcript.error)")
         }
     }
 

@@ -24,6 +24,7 @@ struct MovingTests {
         app.services +=
             DatabaseCluster.shop { service in
                 service.name = "worker"
+                service.process.args = ["work"]
                 service.volumes.append(Volume(name: "media", destination: "/media"))
             }.services
         try await DatabaseCluster.with(app) { test in

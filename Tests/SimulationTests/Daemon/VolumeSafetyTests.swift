@@ -185,6 +185,7 @@ struct VolumeSafetyTests {
                 DatabaseCluster.shop { $0.volumes[0].destination = "/other" },
                 refusal: "may not find that data"
             )
+            test.deploy(DatabaseCluster.shop { $0.volumes = [] }, refusal: "would start without that data")
             test.deploy(DatabaseCluster.shop { $0.name = "postgres" })
             test.expect(test.running, ["shop.postgres.0 on n0"])
             test.expect(test.cluster.volumeLedger.branches.count, 1)
@@ -228,6 +229,7 @@ struct VolumeSafetyTests {
             test.run(.delete("shop.data", node: nil), refusal: "in use")
             test.run(.stop("shop"))
             let written = test.writes(on: 0)
+            test.run(.delete("shop.data", node: "n0"), refusal: "n0 has the primary")
             test.run(.delete("shop.data", node: nil))
             test.skip(hours: 23)
             test.run(.undelete("shop.data"))

@@ -94,7 +94,7 @@ struct VolumeTests {
     }
 
     private func app(_ services: String...) throws -> App {
-        let list = services.enumerated().map { #"{"name": "s\#($0)", "image": "i", \#($1)}"# }
+        let list = services.enumerated().map { #"{"name": "s\#($0)", "image": "i\#($0)", \#($1)}"# }
         return try AppFile.parse(Array(#"{"name": "a", "services": [\#(list.joined(separator: ", "))]}"#.utf8))
     }
 
@@ -121,6 +121,20 @@ struct VolumeTests {
     ])
     func servicesThatShareAVolumeMustAgree(second: String, field: String) {
         #expect { try app(#""volumes": ["a:/a"], "node": "x""#, second) } throws: { "\($0)".contains("\"\(field)\"") }
+    }
+
+    @Test func twoCopiesOfAProgramShareAVolumeOnlyOnPurpose() throws {
+        func parse(_ second: String) throws {
+            let file = #"""
+                {"name": "a", "services": [{"name": "db", "image": "i", "volumes": ["a:/a"]},
+                    {"name": "other", "image": "i", \#(second)}]}
+                """#
+            _ = try AppFile.parse(Array(file.utf8))
+        }
+        #expect { try parse(#""volumes": ["a:/a"]"#) } throws: { "\($0)".contains("two copies of one program") }
+        try parse(#""volumes": ["a:/a:ro"]"#)
+        try parse(#""volumes": ["a:/a"], "process": {"args": ["worker"]}"#)
+        try parse(#""volumes": [{"name": "a", "destination": "/a", "scope": "app"}]"#)
     }
 
     @Test func anImageGetsVolumesForThePathsThatNothingCovers() throws {
