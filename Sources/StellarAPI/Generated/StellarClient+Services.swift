@@ -423,6 +423,29 @@ extension StellarClient {
         }
     }
 
+    /// The methods of `stellar.services.job.v1.Jobs`.
+    public var jobs: Jobs { .init(client: self) }
+
+    /// A client of `stellar.services.job.v1.Jobs`.
+    public struct Jobs: Sendable {
+        let client: StellarClient
+
+        /// Lists jobs, and services that have pre_start steps, with their recent runs.
+        public func list(_ request: JobsListRequest) async throws -> JobsListResponse {
+            try await client.call(StellarMethods.Jobs.list, request)
+        }
+
+        /// Starts a run on the job's node, and returns without waiting for it. Fails if the job is already running.
+        public func start(_ request: JobsStartRequest) async throws -> JobsRun {
+            try await client.call(StellarMethods.Jobs.start, request)
+        }
+
+        /// Streams the output of one run. The last response has the run's state.
+        public func logs(_ request: JobsLogsRequest, _ body: (JobsLogsResponse) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Jobs.logs, request, body)
+        }
+    }
+
     /// The methods of `stellar.services.nameserver.v1.Nameserver`.
     public var nameserver: Nameserver { .init(client: self) }
 

@@ -107,6 +107,15 @@ public enum StellarMethods {
         public static let health = RPCMethod(serviceName, "Health")
     }
 
+    /// `stellar.services.job.v1.Jobs`.
+    public enum Jobs {
+        public static let packageName = "stellar.services.job.v1"
+        public static let serviceName = "stellar.services.job.v1.Jobs"
+        public static let list = RPCMethod(serviceName, "List")
+        public static let start = RPCMethod(serviceName, "Start")
+        public static let logs = RPCMethod(serviceName, "Logs")
+    }
+
     /// `stellar.services.nameserver.v1.Nameserver`.
     public enum Nameserver {
         public static let packageName = "stellar.services.nameserver.v1"

@@ -306,13 +306,13 @@ public nonisolated struct ApplicationHistoryResponse: Sendable {
   public init() {}
 }
 
-/// A form that an app had because a command said so.
+/// One entry in an app's history: a deploy or a rollback.
 public nonisolated struct ApplicationVersion: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The same for the same content.
+  /// A hash of the spec and its images. A rollback has the id of the version that it returned to.
   public var id: String = String()
 
   public var createdAt: SwiftProtobuf.Google_Protobuf_Timestamp {
@@ -324,19 +324,22 @@ public nonisolated struct ApplicationVersion: Sendable {
   /// Clears the value of `createdAt`. Subsequent reads from it will return its default value.
   public mutating func clearCreatedAt() {self._createdAt = nil}
 
-  /// The node that took the command.
+  /// The node that ran the command.
   public var node: String = String()
 
   public var command: String = String()
 
-  /// What differs from the version before, in words.
+  /// The differences from the version that it replaced, one line for each service.
   public var changes: [String] = []
 
-  /// The app is meant to have it now.
+  /// Whether this is the app's desired state now.
   public var current: Bool = false
 
-  /// Why the app went back to the version before; empty where it did not.
+  /// Why the version was rolled back or abandoned; empty if it was not.
   public var failure: String = String()
+
+  /// Counts the app's entries from 1. Deploys on both sides of a network partition can have the same number.
+  public var number: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -352,7 +355,7 @@ public nonisolated struct ApplicationRollbackRequest: Sendable {
 
   public var name: String = String()
 
-  /// Of a Version; empty is the one before the current one.
+  /// The number or the id of a Version; empty for the last working version before the current one.
   public var version: String = String()
 
   /// As in CreateRequest.
@@ -517,7 +520,7 @@ public nonisolated struct ApplicationPlanStep: Sendable {
 
   public var node: String = String()
 
-  /// create, replace, keep, remove
+  /// create, replace, keep or remove; for jobs and pre_start steps also run or schedule.
   public var action: String = String()
 
   /// An optional text: what the replica waits for, where it was before.
@@ -534,6 +537,48 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   // methods supported on all messages.
 
   public var steps: [ApplicationPlanStep] = []
+
+  /// The settings that change, in services that exist before and after the command.
+  public var changes: [ApplicationFieldChange] = []
+
+  /// The services that would be unavailable for a time; empty if there is no downtime.
+  public var downtime: [ApplicationDowntime] = []
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+public nonisolated struct ApplicationFieldChange: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// app.service, or app for a setting of the whole app.
+  public var name: String = String()
+
+  /// The path in the app file, such as resources.memory.
+  public var field: String = String()
+
+  /// JSON text, or (secret). Empty if the field is not set.
+  public var oldValue: String = String()
+
+  public var newValue: String = String()
+
+  public var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  public init() {}
+}
+
+public nonisolated struct ApplicationDowntime: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  /// app.service
+  public var name: String = String()
+
+  public var reason: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -1057,7 +1102,7 @@ nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Version"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1072,6 +1117,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
       case 5: try { try decoder.decodeRepeatedStringField(value: &self.changes) }()
       case 6: try { try decoder.decodeSingularBoolField(value: &self.current) }()
       case 7: try { try decoder.decodeSingularStringField(value: &self.failure) }()
+      case 8: try { try decoder.decodeSingularUInt32Field(value: &self.number) }()
       default: break
       }
     }
@@ -1103,6 +1149,9 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.failure.isEmpty {
       try visitor.visitSingularStringField(value: self.failure, fieldNumber: 7)
     }
+    if self.number != 0 {
+      try visitor.visitSingularUInt32Field(value: self.number, fieldNumber: 8)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1114,6 +1163,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.changes != rhs.changes {return false}
     if lhs.current != rhs.current {return false}
     if lhs.failure != rhs.failure {return false}
+    if lhs.number != rhs.number {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1474,7 +1524,7 @@ nonisolated extension ApplicationPlanStep: SwiftProtobuf.Message, SwiftProtobuf.
 
 nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".PlanResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}steps\0\u{1}changes\0\u{1}downtime\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1483,6 +1533,8 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
       case 1: try { try decoder.decodeRepeatedMessageField(value: &self.steps) }()
+      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.changes) }()
+      case 3: try { try decoder.decodeRepeatedMessageField(value: &self.downtime) }()
       default: break
       }
     }
@@ -1492,11 +1544,99 @@ nonisolated extension ApplicationPlanResponse: SwiftProtobuf.Message, SwiftProto
     if !self.steps.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.steps, fieldNumber: 1)
     }
+    if !self.changes.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.changes, fieldNumber: 2)
+    }
+    if !self.downtime.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.downtime, fieldNumber: 3)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationPlanResponse, rhs: ApplicationPlanResponse) -> Bool {
     if lhs.steps != rhs.steps {return false}
+    if lhs.changes != rhs.changes {return false}
+    if lhs.downtime != rhs.downtime {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationFieldChange: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".FieldChange"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}field\0\u{3}old_value\0\u{3}new_value\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.field) }()
+      case 3: try { try decoder.decodeSingularStringField(value: &self.oldValue) }()
+      case 4: try { try decoder.decodeSingularStringField(value: &self.newValue) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.field.isEmpty {
+      try visitor.visitSingularStringField(value: self.field, fieldNumber: 2)
+    }
+    if !self.oldValue.isEmpty {
+      try visitor.visitSingularStringField(value: self.oldValue, fieldNumber: 3)
+    }
+    if !self.newValue.isEmpty {
+      try visitor.visitSingularStringField(value: self.newValue, fieldNumber: 4)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationFieldChange, rhs: ApplicationFieldChange) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.field != rhs.field {return false}
+    if lhs.oldValue != rhs.oldValue {return false}
+    if lhs.newValue != rhs.newValue {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension ApplicationDowntime: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  public static let protoMessageName: String = _protobuf_package + ".Downtime"
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}reason\0")
+
+  public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.reason) }()
+      default: break
+      }
+    }
+  }
+
+  public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.name.isEmpty {
+      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
+    }
+    if !self.reason.isEmpty {
+      try visitor.visitSingularStringField(value: self.reason, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  public static func ==(lhs: ApplicationDowntime, rhs: ApplicationDowntime) -> Bool {
+    if lhs.name != rhs.name {return false}
+    if lhs.reason != rhs.reason {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
