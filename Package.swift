@@ -82,6 +82,7 @@ let package = Package(
         .library(name: "StellarSimulator", targets: ["StellarSimulator"]),
         .library(name: "StellarStore", targets: ["StellarStore"]),
         .library(name: "StellarLogs", targets: ["StellarLogs"]),
+        .library(name: "StellarYAML", targets: ["StellarYAML"]),
     ],
     dependencies: dependencies,
     targets: [
@@ -103,8 +104,8 @@ let package = Package(
         library(
             "StellarCLI",
             [
-                "StellarAPI", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", argumentParser,
-                logging, protobuf,
+                "StellarAPI", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarYAML",
+                argumentParser, logging, protobuf,
             ] + nio
         ),
 
@@ -171,6 +172,7 @@ let package = Package(
         // What containers print. Its program runs for each container, so it needs nothing else.
         library("StellarLogs"),
         library("StellarSystem", ["CStellarLinux", subprocess]),
+        library("StellarYAML", ["CYAML", "StellarCore"]),
         library("StellarCore"),
         library("StellarPlatform"),
 
@@ -179,6 +181,7 @@ let package = Package(
         system("COpenSSL", "openssl", apt: "libssl-dev"),
         system("CSeccomp", "libseccomp", apt: "libseccomp-dev"),
         system("CSQLite", "sqlite3", apt: "libsqlite3-dev"),
+        system("CYAML", "yaml-0.1", apt: "libyaml-dev"),
         .target(name: "CCurl", cSettings: [.define("_GNU_SOURCE")]),
         .target(name: "CStellarLinux", cSettings: [.define("_GNU_SOURCE")]),
         .target(name: "CStellarVersion", cSettings: [.define("STELLAR_COMMIT", to: "\"\(commit)\"")]),
@@ -248,7 +251,7 @@ let package = Package(
             "SctlTests",
             [
                 "sctl", "StellarAPI", "StellarCLI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarTestKit",
-                argumentParser, protobuf,
+                "StellarYAML", argumentParser, protobuf,
             ]
         ),
         // The programs too, so that what the tests start is what was built with them.

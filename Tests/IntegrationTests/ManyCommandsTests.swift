@@ -67,7 +67,7 @@ struct ManyCommandsTests {
             host.kill()
             #expect(try await shell.value == "5\n")
             let errors = try String(contentsOfFile: output, encoding: .utf8)
-            #expect(errors.contains("level=fatal"), "\(errors)")
+            #expect(errors.contains("Error: "), "\(errors)")
 
             try await host.start()
             let lines = try await host.sctl("logs", "open").split(separator: "\n").compactMap { line in

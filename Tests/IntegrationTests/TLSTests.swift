@@ -33,7 +33,7 @@ struct TLSTests {
     ) async throws {
         let result = try await run(host, options)
         #expect(result.status == status, "\(result.errors)", sourceLocation: sourceLocation)
-        let isOneLine = result.errors.hasPrefix("level=fatal msg=\"") && result.errors.hasSuffix("\"\n")
+        let isOneLine = result.errors.hasPrefix("Error: ") && result.errors.hasSuffix("\n")
         #expect(isOneLine && result.errors.split(separator: "\n").count == 1, sourceLocation: sourceLocation)
         for part in [host.address] + parts {
             #expect(result.errors.contains(part), "\(part): \(result.errors)", sourceLocation: sourceLocation)

@@ -37,9 +37,11 @@ extension Verb {
         } catch var error as RPCError where reporter.model.hasFailed {
             reporter.printLogs()
             if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
-            let failure = Failure(error, status: .notRunning)
+            var failure = Failure(error, status: .notRunning)
             guard let app, await !exists(app) else { throw failure }
-            throw Failure(failure.messages + ["nothing was created"], status: SctlExit(error.code))
+            failure.notes.append("nothing was created")
+            failure.status = SctlExit(error.code)
+            throw failure
         }
     }
 

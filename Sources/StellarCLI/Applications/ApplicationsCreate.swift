@@ -2,6 +2,7 @@ import ArgumentParser
 import StellarAPI
 import StellarCore
 import StellarRPC
+import StellarYAML
 import SwiftProtobuf
 
 struct ApplicationsCreate: Verb {
@@ -85,9 +86,26 @@ struct AppFileInput {
             throw Failure("error accessing config \(name): \(error)", status: .badAppFile)
         }
         do throws(AppFileErrors) {
-            return ApplicationCreateRequest(try AppSpec(file: bytes))
+            return ApplicationCreateRequest(try AppSpec(file: bytes, parsed: document(in: bytes)))
         } catch {
             throw Failure(error.errors.map { "error loading config: \(name): \($0)" }, status: .badAppFile)
         }
+    }
+
+    private func document(in bytes: [UInt8]) throws(AppFileErrors) -> JSONNode {
+        guard isYAML(bytes) else { return try AppFile.document(bytes) }
+        do {
+            return try YAMLReader.read(bytes, maximumSize: AppFile.maximumSize)
+        } catch {
+            throw AppFileErrors(error, in: bytes)
+        }
+    }
+
+    /// Decides by the file extension. Without a known one, text that starts with a bracket is JSON.
+    private func isYAML(_ bytes: [UInt8]) -> Bool {
+        if path.hasSuffix(".json") { return false }
+        if path.hasSuffix(".yaml") || path.hasSuffix(".yml") { return true }
+        let first = bytes.first { !"\u{FEFF} \t\r\n".utf8.contains($0) }
+        return first != UInt8(ascii: "{") && first != UInt8(ascii: "[")
     }
 }

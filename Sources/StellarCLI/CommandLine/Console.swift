@@ -34,8 +34,7 @@ struct Console: Sendable {
         do {
             return try FileBytes.write(bytes, to: STDOUT_FILENO)
         } catch {
-            let message = "the result cannot be written: \(error)"
-            let line = LogLine.fatal(message, terminal: TerminalSize.of(STDERR_FILENO) != nil)
+            let line = Failure("the result cannot be written: \(error)").text
             _ = try? FileBytes.write(Array((line + "\n").utf8), to: STDERR_FILENO)
             exit(SctlExit.failure.rawValue)
         }
@@ -75,8 +74,6 @@ struct Console: Sendable {
 
     /// Writes a line to stderr.
     func note(_ line: String) { writeError(line + "\n") }
-
-    func fatal(_ message: String) { note(LogLine.fatal(message, terminal: terminalSize() != nil)) }
 }
 
 /// The size of a terminal, in characters.

@@ -5,7 +5,9 @@ import StellarRPC
 struct Failure: Error, Equatable, JSONMessage {
     /// The error messages. Each is printed on its own line and must make sense alone.
     let messages: [String]
-    let status: SctlExit
+    var status: SctlExit
+    /// Lines that follow the errors, such as the state that the command left behind or what to do next.
+    var notes: [String] = []
     /// The name of the gRPC status code, or nil if the error did not come from a daemon.
     private(set) var code: String?
 
@@ -19,12 +21,10 @@ struct Failure: Error, Equatable, JSONMessage {
         self.status = status
     }
 
-    /// Wraps a daemon's error, formatted as Go's gRPC library and the original Stellar print it.
+    /// Wraps a daemon's error.
     init(_ error: RPCError, status: SctlExit? = nil) {
-        self.init(
-            "rpc error: code = \(error.code.goName) desc = \(error.message.singleLine)",
-            status: status ?? SctlExit(error.code)
-        )
+        let message = error.message.isEmpty ? "the request failed (\(error.code.goName))" : error.message.singleLine
+        self.init(message, status: status ?? SctlExit(error.code))
         code = error.code.goName
     }
 
@@ -41,9 +41,17 @@ struct Failure: Error, Equatable, JSONMessage {
         }
     }
 
+    /// The text for stderr.
+    var text: String {
+        (messages.map { "Error: \($0)" } + notes).map(\.singleLine).joined(separator: "\n")
+    }
+
     /// The JSON representation, such as `{"error": ["…"], "code": "NotFound", "exit_code": 4}`.
+    ///
+    /// A daemon's error keeps the prefix that Go's gRPC library gives it, because scripts may match on it.
     var members: KeyValuePairs<String, any JSONValue> {
-        ["error": messages, "code": code, "exit_code": status.rawValue]
+        let prefix = code.map { "rpc error: code = \($0) desc = " } ?? ""
+        return ["error": messages.map { prefix + $0 } + notes, "code": code, "exit_code": status.rawValue]
     }
 
     private static func noEndpoint(_ error: StellarEndpointError) -> Failure {

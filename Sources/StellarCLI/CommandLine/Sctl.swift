@@ -12,14 +12,40 @@ struct Sctl: AsyncParsableCommand {
 
             \(SctlExit.table)
             """,
-        subcommands: [
-            ApplicationsGroup.self, ClusterGroup.self, NodeGroup.self, NameserverGroup.self, NetworkGroup.self,
-            ProxyGroup.self, Ports.self, ImagesGroup.self, VolumesGroup.self, Ps.self, Top.self, Logs.self, Attach.self,
-            Events.self,
-            Exec.self, Run.self,
-            Copy.self, Forward.self, Why.self, Doctor.self, Simulate.self, Login.self, Logout.self, ContextGroup.self,
-            VersionShow.self,
-            CompletionScript.self,
+        groupedSubcommands: [
+            CommandGroup(
+                name: "App",
+                subcommands: [
+                    TopLevelVerb<ApplicationsCreate>.self, TopLevelVerb<ApplicationsList>.self,
+                    TopLevelVerb<ApplicationsScale>.self, TopLevelVerb<ApplicationsRestart>.self,
+                    TopLevelVerb<ApplicationsStop>.self, TopLevelVerb<ApplicationsStart>.self,
+                    TopLevelVerb<ApplicationsHistory>.self, TopLevelVerb<ApplicationsRollback>.self,
+                    TopLevelVerb<ApplicationsDelete>.self,
+                    ApplicationsGroup.self,
+                ]
+            ),
+            CommandGroup(
+                name: "Troubleshooting",
+                subcommands: [
+                    Ps.self, Logs.self, Why.self, Events.self, Top.self, Exec.self, Run.self, Attach.self, Copy.self,
+                    Forward.self,
+                ]
+            ),
+            CommandGroup(
+                name: "Storage and network",
+                subcommands: [
+                    VolumesGroup.self, ImagesGroup.self, ProxyGroup.self, Ports.self, NameserverGroup.self,
+                    NetworkGroup.self,
+                ]
+            ),
+            CommandGroup(
+                name: "Cluster",
+                subcommands: [ClusterGroup.self, NodeGroup.self, Doctor.self, Simulate.self]
+            ),
+            CommandGroup(
+                name: "Client",
+                subcommands: [Login.self, Logout.self, ContextGroup.self, VersionShow.self, CompletionScript.self]
+            ),
         ]
     )
 

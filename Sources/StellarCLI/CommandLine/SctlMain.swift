@@ -23,11 +23,11 @@ package enum SctlMain {
         await Console.$current.withValue(console) {
             switch CommandTopics.find(arguments) {
             case .unknown(let word, let group):
-                console.note("No help topic for '\(word.singleLine)'")
-                if let similar = CommandTopics.similar(to: word, in: group) {
-                    console.note("Did you mean: sctl \(similar)")
-                }
-                return .unknownCommand
+                let parent = (["sctl"] + group).joined(separator: " ")
+                var failure = Failure("unknown command \(quoted(word))", status: .unknownCommand)
+                let similar = CommandTopics.similar(to: word, in: group)
+                failure.notes = [similar.map { "Did you mean: sctl \($0)" } ?? "To list the commands: \(parent) --help"]
+                return report(failure, nil, console)
             case .help(let path):
                 console.print(HelpText.ownOptionsFirst(Sctl.helpMessage(for: CommandTopics.command(at: path))))
                 return .ok
@@ -81,7 +81,7 @@ package enum SctlMain {
         if globals?.style == .json || globals?.style == .yaml {
             console.note(JSONNode(failure.json).text(indented: false))
         } else {
-            for message in failure.messages { console.fatal(message) }
+            console.note(failure.text)
         }
         return failure.status
     }

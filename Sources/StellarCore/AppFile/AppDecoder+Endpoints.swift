@@ -21,7 +21,37 @@ extension AppDecoder {
         return endpoints
     }
 
+    /// Decodes the short form, `HOST[/PATH]:PORT/https` or `…/http`, by expanding it to the long form.
+    private mutating func endpoint(short text: String, at place: DocumentReader.Place) -> Endpoint? {
+        let halves = text.split(separator: ":", omittingEmptySubsequences: false)
+        let host = halves[0].prefix { $0 != "/" }
+        let target = halves[halves.count - 1].split(separator: "/", omittingEmptySubsequences: false)
+        guard halves.count == 2, !host.isEmpty, target.count == 2, ["http", "https"].contains(target[1]),
+            let port = UInt64(target[0])
+        else {
+            let message =
+                "\(quoted(text)) is not a valid endpoint; write HOST:PORT/https or HOST:PORT/http with the "
+                + "container's port, such as \"shop.example.com:8080/https\""
+            reader.report(place.path, at: place.node.offset, message)
+            return nil
+        }
+        let offset = place.node.offset
+        func object(_ values: [(String, JSONNode.Value)]) -> JSONNode.Value {
+            .object(values.map { JSONNode.Member($0, JSONNode($1, offset: offset), offset: offset) })
+        }
+        var config: [(String, JSONNode.Value)] = []
+        if host.endIndex < halves[0].endIndex { config.append(("path", .string(String(halves[0][host.endIndex...])))) }
+        if target[1] == "https" { config.append(("tls", .bool(true))) }
+        var expanded = place
+        expanded.node.value = object([
+            ("service", .string("http")), ("protocol", .string("http")), ("host", .string(String(host))),
+            ("port", .number("\(port)")), ("config", config.isEmpty ? .null : object(config)),
+        ])
+        return endpoint(expanded)
+    }
+
     private mutating func endpoint(_ place: DocumentReader.Place) -> Endpoint? {
+        if case .string(let text) = place.node.value { return endpoint(short: text, at: place) }
         let known = AppSchema.endpoint.names
         let config = "put it in \"config\""
         let hints = [

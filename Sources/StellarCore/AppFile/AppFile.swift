@@ -37,9 +37,7 @@ public enum AppFile {
         do {
             return try JSONReader.read(bytes, maximumSize: maximumSize, maximumValues: maximumValues)
         } catch {
-            var positions = TextPositions(in: bytes)
-            let (line, column) = positions.position(of: error.offset)
-            throw AppFileErrors([AppFileError(path: "", message: error.message, line: line, column: column)])
+            throw AppFileErrors(error, in: bytes)
         }
     }
 

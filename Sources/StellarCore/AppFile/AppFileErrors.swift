@@ -36,6 +36,13 @@ public struct AppFileErrors: Error, Sendable, Hashable, CustomStringConvertible 
         self.errors = errors
     }
 
+    /// Creates the list for a syntax error in the text `bytes`.
+    package init(_ error: JSONSyntaxError, in bytes: [UInt8]) {
+        var positions = TextPositions(in: bytes)
+        let (line, column) = positions.position(of: error.offset)
+        errors = [AppFileError(path: "", message: error.message, line: line, column: column)]
+    }
+
     /// The errors, one on each line.
     public var description: String {
         errors.map(\.description).joined(separator: "\n")

@@ -79,6 +79,9 @@ enum AppSchema {
         ]
     )
 
+    static let shortEndpoint = JSONSchema.string(matching: "^[^:/]+(/[^:]*)?:[0-9]+/https?$")
+        .described("A web endpoint, such as shop.example.com:8080/https. The port is the one in the container.")
+
     static let http = JSONSchema.object([
         ("path", .string.described("The path prefix to serve, such as /api.")),
         ("strip_path", .boolean.described("If true, the prefix is removed from requests.")),

@@ -12,7 +12,12 @@ package struct AppSpec: Sendable, Hashable {
 
     /// Parses and validates an app file, or the `definition` in the output of `sctl apps inspect --format json`.
     package init(file bytes: [UInt8]) throws(AppFileErrors) {
-        var document = try AppFile.document(bytes)
+        try self.init(file: bytes, parsed: AppFile.document(bytes))
+    }
+
+    /// Validates an app file that is already parsed. The offsets in `parsed` must point into `bytes`.
+    package init(file bytes: [UInt8], parsed: JSONNode) throws(AppFileErrors) {
+        var document = parsed
         if case .object(let members) = document.value,
             let definition = members.first(where: { $0.name == "definition" })?.node,
             case .object = definition.value

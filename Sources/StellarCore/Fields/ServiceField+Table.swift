@@ -139,7 +139,7 @@ extension ServiceField {
             \.endpoints,
             summary: "Ports that are announced in DNS or served by the proxy.",
             format: FieldFormat(
-                schema: .list(of: AppSchema.endpoint),
+                schema: .list(of: .anyOf(AppSchema.shortEndpoint, AppSchema.endpoint)),
                 decode: { $0.endpoints($1.fields) },
                 encode: { .array($0.map(AppFile.node(of:))) }
             ),

@@ -49,11 +49,16 @@ package struct JSONNode: Sendable, Hashable {
     }
 }
 
-/// A text that is not JSON.
+/// An error in the text of a document.
 package struct JSONSyntaxError: Error, Sendable, Hashable {
     package var message: String
     /// The offset of the mistake, in bytes.
     package var offset: Int
+
+    package init(message: String, offset: Int) {
+        self.message = message
+        self.offset = offset
+    }
 }
 
 extension JSONNode {

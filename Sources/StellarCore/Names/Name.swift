@@ -68,7 +68,7 @@ public enum Name {
 }
 
 /// The text in quotes for an error message: cut to one line, with control characters escaped.
-func quoted(_ text: some StringProtocol) -> String {
+package func quoted(_ text: some StringProtocol) -> String {
     let limit = 80  // a line on a terminal
     var out = "\""
     for scalar in text.unicodeScalars.prefix(limit) {

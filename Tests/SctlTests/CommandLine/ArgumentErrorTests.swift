@@ -21,8 +21,8 @@ struct ArgumentErrorTests {
         Case(arguments: ["nameserver", "create"], message: "you must enter a name and value"),
         Case(arguments: ["nameserver", "create", "db.stellar"], message: "you must enter a name and value"),
         Case(arguments: ["nameserver", "delete"], message: "you must enter a name"),
-        Case(arguments: ["nameserver", "create", "a", "b", "-t", "PTR"], message: #"unsupported record type \"PTR\""#),
-        Case(arguments: ["nameserver", "delete", "-t", "x", "a"], message: #"unsupported record type \"x\""#),
+        Case(arguments: ["nameserver", "create", "a", "b", "-t", "PTR"], message: #"unsupported record type "PTR""#),
+        Case(arguments: ["nameserver", "delete", "-t", "x", "a"], message: #"unsupported record type "x""#),
         Case(
             arguments: ["nameserver", "create", "db.stellar", "300.1.1.1"],
             message: "300.1.1.1 is not an IPv4 address"
@@ -59,8 +59,8 @@ struct ArgumentErrorTests {
         let status = await SctlMain.run(arguments: example.arguments, console: transcript.console)
         #expect(status == example.status)
         #expect(transcript.out == "")
-        #expect(transcript.error.hasPrefix("level=fatal msg=\"\(example.message)"), "\(transcript.error)")
-        #expect(transcript.error.hasSuffix("\"\n"))
+        #expect(transcript.error.hasPrefix("Error: \(example.message)"), "\(transcript.error)")
+        #expect(transcript.error.hasSuffix("\n"))
         #expect(transcript.error.split(separator: "\n").count == 1)
     }
 
@@ -70,7 +70,7 @@ struct ArgumentErrorTests {
         let status = await SctlMain.run(arguments: arguments, console: transcript.console)
         #expect(status == .unknownCommand)
         #expect(status.rawValue == 3)
-        #expect(transcript.error == "No help topic for 'bogus'\n")
+        #expect(transcript.error.hasPrefix("Error: unknown command \"bogus\"\nTo list the commands: sctl "))
     }
 
     @Test(
@@ -80,7 +80,7 @@ struct ArgumentErrorTests {
     func similarCommand(_ word: String, _ command: String) async {
         let transcript = Transcript()
         #expect(await SctlMain.run(arguments: [word], console: transcript.console) == .unknownCommand)
-        #expect(transcript.error == "No help topic for '\(word)'\nDid you mean: sctl \(command)\n")
+        #expect(transcript.error == "Error: unknown command \"\(word)\"\nDid you mean: sctl \(command)\n")
     }
 
     @Test("All errors of the app file are reported together, each with the file's name")
@@ -90,14 +90,14 @@ struct ArgumentErrorTests {
         #expect(status == .badAppFile)
         let lines = transcript.error.split(separator: "\n")
         #expect(lines.count >= 3, "name, unknown member, missing image: \(transcript.error)")
-        for line in lines { #expect(line.hasPrefix("level=fatal msg=\"error loading config: stdin: ")) }
+        for line in lines { #expect(line.hasPrefix("Error: error loading config: stdin: ")) }
         #expect(transcript.error.contains("services[0].colour"))
     }
 
-    @Test("On a terminal an error has the logger's terminal form")
+    @Test("On a terminal an error has the same form")
     func terminal() async {
         let transcript = Transcript(terminal: TerminalSize(columns: 80, rows: 24))
         _ = await transcript.sctl("apps", "delete")
-        #expect(transcript.error.hasPrefix("FATA[0000] you must specify an application name"))
+        #expect(transcript.error.hasPrefix("Error: you must specify an application name"))
     }
 }

@@ -5,10 +5,10 @@ import Testing
 
 @Suite("Errors as they are printed")
 struct FailureTests {
-    @Test("An error of the daemon has the words of the original")
+    @Test("An error of the daemon is printed without a wrapper")
     func remote() {
         let failure = Failure(RPCError(.notFound, "application x not found"))
-        #expect(failure.messages == ["rpc error: code = NotFound desc = application x not found"])
+        #expect(failure.text == "Error: application x not found")
         #expect(failure.status == .notFound)
     }
 
@@ -25,10 +25,8 @@ struct FailureTests {
         #expect(SctlExit(code) == status)
     }
 
-    @Test("A quote, a backslash or an escape sequence cannot break the line")
-    func quoting() {
-        let line = LogLine.fatal("a \"b\" \\ c\nd \u{1B}[31m", terminal: false)
-        #expect(line == #"level=fatal msg="a \"b\" \\ c\nd \#u{FFFD}[31m""#)
-        #expect(LogLine.fatal("a\nb\u{1B}[2J", terminal: true) == "FATA[0000] a b\u{FFFD}[2J")
+    @Test("A line break or an escape sequence cannot break the line")
+    func controlCharacters() {
+        #expect(Failure("a \"b\" \\ c\nd \u{1B}[31m").text == "Error: a \"b\" \\ c d \u{FFFD}[31m")
     }
 }

@@ -92,7 +92,7 @@ struct CreateTests {
             #expect(
                 transcript.error.contains("example.redis.0 | starting\u{FFFD}[31m\nexample.redis.0 | no such file\n")
             )
-            #expect(transcript.error.contains("code = FailedPrecondition desc = example.redis.0: exited with code 1"))
+            #expect(transcript.error.contains("Error: example.redis.0: exited with code 1"))
             let log = transcript.error.split(separator: "\n").count { $0.hasSuffix("no such file") }
             #expect(log == 1, "reported once")
         }

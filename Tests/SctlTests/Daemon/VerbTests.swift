@@ -180,12 +180,12 @@ struct VerbTests {
             var transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "apps", "inspect", "x") == .notFound)
             #expect(
-                transcript.error == "level=fatal msg=\"rpc error: code = NotFound desc = application x not found\"\n"
+                transcript.error == "Error: application x not found\n"
             )
             transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "apps", "list") == .unavailable)
             #expect(
-                transcript.error == "level=fatal msg=\"rpc error: code = Unavailable desc = node ctr-01 is down\"\n"
+                transcript.error == "Error: node ctr-01 is down\n"
             )
         }
     }

@@ -1,0 +1,108 @@
+import CYAML
+import StellarCore
+
+/// Wraps libyaml's event parser, and converts its positions to byte offsets.
+final class YAMLParser {
+    struct Event {
+        enum Kind {
+            case documentStart
+            case scalar(String, isPlain: Bool)
+            case alias(String)
+            case sequenceStart
+            case mappingStart
+            /// The end of a sequence, a mapping, a document or the input.
+            case end
+        }
+
+        var kind: Kind
+        var offset: Int
+        var anchor: String?
+        var tag: String?
+    }
+
+    private let parser = UnsafeMutablePointer<yaml_parser_t>.allocate(capacity: 1)
+    private let input: UnsafeMutableBufferPointer<UInt8>
+    /// The length of the byte order mark, if there is one. libyaml does not get to see it.
+    private let start: Int
+    /// The last position that was converted. libyaml counts Unicode scalars.
+    private var cursor: (scalar: Int, byte: Int)
+
+    init(bytes: [UInt8]) {
+        start = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
+        cursor = (0, start)
+        input = .allocate(capacity: bytes.count)
+        _ = input.initialize(from: bytes)
+        let isReady = yaml_parser_initialize(parser) == 1
+        precondition(isReady, "out of memory")
+        yaml_parser_set_encoding(parser, YAML_UTF8_ENCODING)
+        yaml_parser_set_input_string(parser, input.baseAddress?.advanced(by: start), bytes.count - start)
+    }
+
+    deinit {
+        yaml_parser_delete(parser)
+        parser.deallocate()
+        input.deallocate()
+    }
+
+    func next() throws(JSONSyntaxError) -> Event {
+        var raw = yaml_event_t()
+        guard yaml_parser_parse(parser, &raw) == 1 else { throw syntaxError() }
+        defer { yaml_event_delete(&raw) }
+        var event = Event(kind: .end, offset: offset(of: raw.start_mark))
+        switch raw.type {
+        case YAML_STREAM_START_EVENT:
+            return try next()
+        case YAML_DOCUMENT_START_EVENT:
+            event.kind = .documentStart
+        case YAML_ALIAS_EVENT:
+            event.kind = .alias(String(cString: raw.data.alias.anchor))
+        case YAML_SCALAR_EVENT:
+            let scalar = raw.data.scalar
+            let text = String(decoding: UnsafeBufferPointer(start: scalar.value, count: scalar.length), as: UTF8.self)
+            event.kind = .scalar(text, isPlain: scalar.style == YAML_PLAIN_SCALAR_STYLE)
+            event.anchor = scalar.anchor.map { String(cString: $0) }
+            event.tag = scalar.tag.map { String(cString: $0) }
+        case YAML_SEQUENCE_START_EVENT:
+            event.kind = .sequenceStart
+            event.anchor = raw.data.sequence_start.anchor.map { String(cString: $0) }
+            event.tag = raw.data.sequence_start.tag.map { String(cString: $0) }
+        case YAML_MAPPING_START_EVENT:
+            event.kind = .mappingStart
+            event.anchor = raw.data.mapping_start.anchor.map { String(cString: $0) }
+            event.tag = raw.data.mapping_start.tag.map { String(cString: $0) }
+        default:
+            break
+        }
+        return event
+    }
+
+    private func syntaxError() -> JSONSyntaxError {
+        let state = parser.pointee
+        var message = "invalid YAML: " + (state.problem.map { String(cString: $0) } ?? "out of memory")
+        guard state.error != YAML_READER_ERROR else {
+            return JSONSyntaxError(message: message, offset: min(start + state.problem_offset, input.count))
+        }
+        let position = offset(of: state.problem_mark)
+        if position < input.count, input[position] == UInt8(ascii: "\t") {
+            message = "invalid YAML: indent with spaces, not tabs"
+        } else if let context = state.context {
+            message += " \(String(cString: context)) that starts on line \(state.context_mark.line + 1)"
+        }
+        return JSONSyntaxError(message: message, offset: position)
+    }
+
+    private func offset(of mark: yaml_mark_t) -> Int {
+        func isContinuation(_ index: Int) -> Bool {
+            index > start && index < input.count && input[index] & 0xC0 == 0x80
+        }
+        while cursor.scalar < mark.index, cursor.byte < input.count {
+            repeat { cursor.byte += 1 } while isContinuation(cursor.byte)
+            cursor.scalar += 1
+        }
+        while cursor.scalar > mark.index, cursor.byte > start {
+            repeat { cursor.byte -= 1 } while isContinuation(cursor.byte)
+            cursor.scalar -= 1
+        }
+        return cursor.byte
+    }
+}
