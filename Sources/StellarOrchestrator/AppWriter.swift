@@ -21,14 +21,18 @@ struct AppWriter {
         let previous = context.cache.current.apps[name]
         var desired = desired
         var claims: [StoreChange] = []
+        let history: [StoreChange]
         if var next = desired {
             next.requester = Requester.current.name
             next.placementVersions = placementVersions(of: name, replicas: next.assignment)
             next.confirmed = context.store.entry(name, in: Tables.confirmed).map { AppVersion.Write($0) }
             claims = claimNewVolumes(of: &next, isCommand: true)
+            history = AppHistory(of: name, in: context.store)
+                .record(&next, replacing: previous, node: context.node.id, time: context.clock.unixSeconds)
             desired = next
+        } else {
+            history = AppHistory.removal(of: name, in: context.store)
         }
-        let history = AppHistory.changes(to: name, from: previous, to: desired, in: context.store)
         var changes = [Tables.apps.put(desired, at: name)] + claims + history
         if desired?.rollout == nil { changes.append(Tables.confirmed.put(desired, at: name)) }
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
@@ -53,7 +57,7 @@ struct AppWriter {
         changes.append(Tables.rollouts.put(desired, at: key))
         if rank == .reported, desired.hasSucceeded { changes.append(Tables.confirmed.put(desired, at: name)) }
         if let previous, previous.rollbackReason.isEmpty, !desired.rollbackReason.isEmpty {
-            changes += AppHistory.mark(previous, failure: desired.rollbackReason, in: context.store)
+            changes += AppHistory(of: name, in: context.store).mark(previous, failure: desired.rollbackReason)
         }
         if try await write(changes, of: name, after: basis) != nil { logEvents(from: previous, to: desired) }
     }

@@ -59,7 +59,7 @@ struct RecordCollector {
         let cache = context.cache.current
         for (name, desired) in cache.apps where desired.rollout == nil && desired.rollbackReason.isEmpty {
             guard cache.versions[name]?.status?.origin == context.node.id else { continue }
-            let changes = AppHistory.mark(desired, failure: "", in: context.store)
+            let changes = AppHistory(of: name, in: context.store).mark(desired, failure: "")
             if !changes.isEmpty { try await context.store.write(changes) }
         }
     }

@@ -52,17 +52,19 @@ package struct AppsView: Sendable {
     /// Returns an app's revisions, newest first.
     func history(of name: String) throws -> [ApplicationVersion] {
         let desired = try reconciler.cache.current.desired(name)
-        let items = AppHistory.items(of: name, in: reconciler.store)
-        let current = RevisionIDs(reconciler.store).id(of: desired)
-        return items.enumerated().map { index, item in
+        let history = AppHistory(of: name, in: reconciler.store)
+        let current = history.current(in: desired)
+        let ids = RevisionIDs(reconciler.store)
+        return history.revisions.map { revision in
             .with { version in
-                version.id = item.id
-                version.node = item.write.origin
-                version.command = item.revision.command
-                version.createdAt.seconds = item.write.time
-                if index + 1 < items.count { version.changes = item.revision.changes(since: items[index + 1].revision) }
-                version.current = item.id == current
-                version.failure = item.revision.failure
+                version.number = UInt32(clamping: revision.number)
+                version.id = ids.id(for: revision.hash)
+                version.node = revision.node
+                version.command = revision.command
+                version.createdAt.seconds = revision.time
+                version.changes = revision.changes
+                version.current = revision == current
+                version.failure = revision.failure
             }
         }
     }

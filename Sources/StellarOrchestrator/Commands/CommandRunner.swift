@@ -91,29 +91,33 @@ package struct CommandRunner: Sendable {
 
     /// Builds the command that rolls an app back.
     ///
-    /// - Parameter id: a prefix of the revision's id. If empty, the last revision that worked before the current one.
-    package func rollbackCommand(for name: String, to id: String) async throws -> AppCommand {
+    /// - Parameter version: the revision's number, or at least four digits of its id. If empty, the last revision that was
+    ///   fully deployed before the current one.
+    package func rollbackCommand(for name: String, to version: String) async throws -> AppCommand {
         guard let desired = await latest(name) else { throw AppError.notFound(name) }
-        let current = RevisionIDs(context.store).id(of: desired)
-        let history = AppHistory.items(of: name, in: context.store)
-        let matches =
-            id.isEmpty
-            ? Array(history.drop { $0.id != current }.dropFirst().filter(\.revision.failure.isEmpty).prefix(1))
-            : history.filter { $0.id.hasPrefix(id) }
-        guard let item = matches.first else {
-            let problem = id.isEmpty ? "no earlier version" : "no version \(id) (see: sctl apps history \(name))"
+        let ids = RevisionIDs(context.store)
+        let history = AppHistory(of: name, in: context.store)
+        var matches = history.revisions.filter { String($0.number) == version }
+        if version.isEmpty {
+            matches = history.rollbackTarget(for: desired).map { [$0] } ?? []
+        } else if matches.isEmpty, version.count >= 4 {
+            matches = history.revisions.filter { ids.id(for: $0.hash).hasPrefix(version) }
+        }
+        guard let target = matches.first else {
+            let problem = version.isEmpty ? "no earlier version" : "no version \(version) (see: sctl history \(name))"
             throw AppError(.notFound, "\(name) has \(problem)")
         }
-        guard matches.count == 1 else {
+        let candidates = Set(matches.map { ids.id(for: $0.hash) }).sorted()
+        guard candidates.count == 1 else {
             throw AppError(
                 .invalidArgument,
-                "\(id) is the beginning of \(matches.map(\.id).joined(separator: " and "))"
+                "\(version) matches several versions; use one of these ids: \(candidates.joined(separator: ", "))"
             )
         }
-        guard item.id != current || desired.rollout != nil else {
-            throw AppError(.failedPrecondition, "\(name) has version \(item.id) already")
+        guard candidates[0] != ids.id(of: desired) || desired.rollout != nil else {
+            throw AppError(.failedPrecondition, "\(name) is already at version \(version)")
         }
-        return .rollback(item.revision.app, images: item.revision.images, revision: item.id)
+        return .rollback(target.app, images: target.images, revision: String(target.number))
     }
 
     /// Resumes this node's commands that were interrupted by a daemon restart. Runs until cancelled.

@@ -2,14 +2,29 @@ package import StellarCore
 package import StellarStore
 
 /// One entry in an app's history: a deployed spec, with the image digests that it used.
+///
+/// Only ``failure`` changes after the entry is written.
 package struct Revision: StoredValue {
+    /// Counts the app's entries from 1. Concurrent commands on different nodes can use the same number.
+    package var number: Int
+    /// The node that ran the command.
+    package var node: String
+    /// When the command ran, in seconds since 1970.
+    package var time: Int64
+    package var command: String
     package var app: App
     /// The digest of each image tag in ``app``.
     package var images: [String: String]
-    /// The latest command that deployed this revision.
-    package var command: String
+    /// The result of ``id(of:_:)`` for ``app`` and ``images``.
+    package var hash: String
+    /// The ``hash`` of the last fully deployed revision before this one, which is the default target of a rollback.
+    package var predecessor: String?
+    /// The differences from the revision that this one replaced, one line for each service.
+    package var changes: [String]
     /// Why the rollout of this revision was rolled back or abandoned; empty if the rollout did not fail.
     package var failure = ""
+
+    fileprivate var key: NestedKey<String> { NestedKey(app.name, "\(number)/\(node)") }
 
     /// Hashes an app's spec and image digests, ignoring replica counts. For internal use only: the hash covers secrets in
     /// the environment, so clients get the keyed hash from ``RevisionIDs`` instead.
@@ -20,77 +35,91 @@ package struct Revision: StoredValue {
     }
 }
 
-/// The recent revisions of each app. Deploying a revision again makes it the newest.
-package enum AppHistory {
-    /// The number of revisions kept for each app.
+/// The recent revisions of one app. Each command that changes the app's spec or images adds an entry, including a rollback.
+package struct AppHistory {
+    /// The number of entries kept for each app.
     package static let limit = 10
 
-    package struct Item: Sendable, Hashable {
-        /// The revision id shown to clients, as computed by ``RevisionIDs``.
-        package var id: String
-        package var revision: Revision
-        package var write: AppVersion.Write
+    /// Newest first.
+    package let revisions: [Revision]
+
+    package init(of name: String, in store: any StorePort) {
+        revisions = store.rows(in: Tables.history, under: name).map(\.value)
+            .sorted { ($0.number, $0.time, $0.node) > ($1.number, $1.time, $1.node) }
     }
 
-    /// The revisions of an app, newest first.
-    package static func items(of name: String, in store: any StorePort) -> [Item] {
-        let ids = RevisionIDs(store)
-        return rows(of: name, in: store).map {
-            Item(id: ids.id(for: $0.key.child), revision: $0.value, write: AppVersion.Write($0.entry))
-        }
+    /// The entry of the app's desired state.
+    package func current(in desired: DesiredApp) -> Revision? { revision(withHash: desired.revisionHash) }
+
+    /// The last revision that was fully deployed before the current one.
+    package func rollbackTarget(for desired: DesiredApp) -> Revision? {
+        current(in: desired)?.predecessor.flatMap(revision(withHash:))
     }
 
-    /// The writes that update the history when a command replaces `previous` with `next`.
-    package static func changes(
-        to name: String,
-        from previous: DesiredApp?,
-        to next: DesiredApp?,
-        in store: any StorePort
+    /// Numbers `next`, and returns the writes that record it in the history.
+    ///
+    /// - Parameter time: seconds since 1970.
+    package func record(
+        _ next: inout DesiredApp,
+        replacing previous: DesiredApp?,
+        node: String,
+        time: Int64
     ) -> [StoreChange] {
-        let rows = rows(of: name, in: store)
-        guard let next else { return rows.map { Tables.history.delete($0.key) } }
-        let key = key(of: next)
-        var changes: [StoreChange] = []
-        // If this command interrupts a rollout, mark the partly deployed revision as failed, so that no rollback picks it.
-        if let previous, let rollout = previous.rollout, previous.rollbackReason.isEmpty, Self.key(of: previous) != key
-        {
-            changes = mark(
-                previous,
-                failure: rollout.reason.isEmpty ? "its rollout was not completed" : rollout.reason,
-                in: store
-            )
+        next.latestRevision = max(previous?.latestRevision ?? 0, revisions.first?.number ?? 0)
+        let hash = next.revisionHash
+        guard hash != previous?.revisionHash else { return [] }
+        next.latestRevision = min(next.latestRevision, .max - 1) + 1
+        var writes: [StoreChange] = []
+        var predecessor = previous?.revisionHash
+        if let previous, let rollout = previous.rollout, previous.rollbackReason.isEmpty {
+            // This command interrupts a rollout, so the previous revision was never fully deployed.
+            let reason = rollout.reason.isEmpty ? "its rollout was not completed" : rollout.reason
+            writes = mark(previous, failure: reason)
+            predecessor = rollout.former.first.map { Revision.id(of: $0.app, $0.images) }
         }
-        // Skip the new history entry if this revision is already the newest, as after scaling. If that entry is marked as
-        // failed, write it again to clear the failure.
-        guard rows.first?.key != key || rows.first?.value.failure.isEmpty == false else { return changes }
-        let revision = Revision(app: next.app, images: next.images, command: next.commandText)
-        let expired = rows.filter { $0.key != key }.dropFirst(limit - 1)
-        return changes + [Tables.history.put(revision, at: key)] + expired.map { Tables.history.delete($0.key) }
+        if predecessor == hash { predecessor = revision(withHash: hash)?.predecessor }
+        let entry = Revision(
+            number: next.latestRevision,
+            node: node,
+            time: time,
+            command: next.commandText,
+            app: next.app,
+            images: next.images,
+            hash: hash,
+            predecessor: predecessor,
+            changes: previous.map(next.changeSummary) ?? []
+        )
+        // Keep the rollback target, however many deploys have failed since.
+        let target = predecessor.flatMap(revision(withHash:))?.key
+        let expired = revisions.filter { $0.key != target }.dropFirst(Self.limit - (target == nil ? 1 : 2))
+        return writes + [Tables.history.put(entry, at: entry.key)] + expired.map { Tables.history.delete($0.key) }
     }
 
-    /// Returns the store write that sets ``Revision/failure`` in the history entry of `desired`, or no write if nothing
-    /// would change. `sctl apps rollback` skips revisions that are marked as failed.
-    package static func mark(_ desired: DesiredApp, failure: String, in store: any StorePort) -> [StoreChange] {
-        let key = key(of: desired)
-        guard var revision = store.get(key, from: Tables.history),
-            revision.failure != failure
-        else { return [] }
+    /// The write that sets ``Revision/failure`` in the newest entry of `desired`, or no write if nothing would change.
+    package func mark(_ desired: DesiredApp, failure: String) -> [StoreChange] {
+        let hash = desired.revisionHash
+        guard var revision = revisions.first(where: { $0.hash == hash }), revision.failure != failure else { return [] }
         revision.failure = failure
-        return [Tables.history.put(revision, at: key)]
+        return [Tables.history.put(revision, at: revision.key)]
     }
 
-    private static func key(of desired: DesiredApp) -> NestedKey<String> {
-        NestedKey(desired.app.name, Revision.id(of: desired.app, desired.images))
+    /// The writes that delete an app's history.
+    package static func removal(of name: String, in store: any StorePort) -> [StoreChange] {
+        store.entries(in: Tables.history, prefix: name + "/").map { StoreChange($0.key, nil) }
     }
 
-    private static func rows(of name: String, in store: any StorePort) -> [Table<NestedKey<String>, Revision>.Row] {
-        store.rows(in: Tables.history, under: name).sorted { $0.stamp > $1.stamp }
+    /// The newest entry with this hash, preferring those that did not fail.
+    private func revision(withHash hash: String) -> Revision? {
+        let matches = revisions.filter { $0.hash == hash }
+        return matches.first(where: \.failure.isEmpty) ?? matches.first
     }
 }
 
-extension Revision {
-    /// The differences from an earlier revision, one line for each service: `web: image nginx:1 → nginx:2, process`.
-    package func changes(since earlier: Revision) -> [String] {
+extension DesiredApp {
+    fileprivate var revisionHash: String { Revision.id(of: app, images) }
+
+    /// The differences from an earlier state, one line for each service: `web: image nginx:1 → nginx:2, process`.
+    fileprivate func changeSummary(since earlier: DesiredApp) -> [String] {
         let names = Set((app.services + earlier.app.services).map(\.name)).sorted()
         return names.compactMap { name in
             guard let new = app.service(named: name) else { return "\(name): removed" }

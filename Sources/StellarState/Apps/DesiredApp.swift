@@ -40,6 +40,8 @@ package struct DesiredApp: StoredValue {
     /// The app's latest confirmed-state record at the time of the latest command. If ``AppRecords`` finds a newer one, a
     /// rollback returns to that state instead.
     package var confirmed: AppVersion.Write?
+    /// The highest ``Revision/number`` so far. A node can receive this state before the history entries.
+    package var latestRevision = 0
 
     package init(app: App, assignment: Assignment, createdAt: Int64, images: [String: String] = [:]) {
         self.app = app

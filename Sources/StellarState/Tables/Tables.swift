@@ -50,7 +50,7 @@ package enum Tables {
         codec: .json,
         restore: .replace
     )
-    /// Recent revisions, by app and ``Revision/id(of:_:)``.
+    /// Recent revisions, by app, number and node.
     package static let history = Table<NestedKey<String>, Revision>(
         "app history",
         bucket: StoreBucket.history,

@@ -43,10 +43,10 @@ struct PartitionTests {
             for host in cluster.hosts { host.faults = HostFaults() }
             cluster.reconnect()
             cluster.run(for: .seconds(180))
-            let history = cluster.lives[1]?.daemon.map { AppHistory.items(of: "shop", in: $0.store) } ?? []
+            let history = cluster.lives[1]?.daemon.map { AppHistory(of: "shop", in: $0.store).revisions } ?? []
             return (
                 succeeded.withLock { $0 }, isolated ?? [], cluster.versions,
-                history.count { !$0.revision.failure.isEmpty }
+                history.count { !$0.failure.isEmpty }
             )
         }
     }
