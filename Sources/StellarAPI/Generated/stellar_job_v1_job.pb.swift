@@ -10,11 +10,6 @@
 
 /// Jobs and their runs. Any node accepts these calls.
 
-#if canImport(FoundationEssentials)
-public import FoundationEssentials
-#else
-public import Foundation
-#endif
 public import SwiftProtobuf
 
 // If the compiler emits an error on this type, it is because this file
@@ -189,11 +184,7 @@ public nonisolated struct JobsLogsResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Standard output, with line ends.
-  public var output: Data = Data()
-
-  /// Standard error.
-  public var error: Data = Data()
+  public var records: [ReplicaLogRecord] = []
 
   /// Why some of the output is missing.
   public var warning: String = String()
@@ -504,7 +495,7 @@ nonisolated extension JobsLogsRequest: SwiftProtobuf.Message, SwiftProtobuf._Mes
 
 nonisolated extension JobsLogsResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".LogsResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}output\0\u{1}error\0\u{1}warning\0\u{1}run\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}records\0\u{1}warning\0\u{1}run\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -512,10 +503,9 @@ nonisolated extension JobsLogsResponse: SwiftProtobuf.Message, SwiftProtobuf._Me
       // allocates stack space for every case branch when no optimizations are
       // enabled. https://github.com/apple/swift-protobuf/issues/1034
       switch fieldNumber {
-      case 1: try { try decoder.decodeSingularBytesField(value: &self.output) }()
-      case 2: try { try decoder.decodeSingularBytesField(value: &self.error) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.warning) }()
-      case 4: try { try decoder.decodeSingularMessageField(value: &self._run) }()
+      case 1: try { try decoder.decodeRepeatedMessageField(value: &self.records) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.warning) }()
+      case 3: try { try decoder.decodeSingularMessageField(value: &self._run) }()
       default: break
       }
     }
@@ -526,24 +516,20 @@ nonisolated extension JobsLogsResponse: SwiftProtobuf.Message, SwiftProtobuf._Me
     // allocates stack space for every if/case branch local when no optimizations
     // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
     // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.output.isEmpty {
-      try visitor.visitSingularBytesField(value: self.output, fieldNumber: 1)
-    }
-    if !self.error.isEmpty {
-      try visitor.visitSingularBytesField(value: self.error, fieldNumber: 2)
+    if !self.records.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.records, fieldNumber: 1)
     }
     if !self.warning.isEmpty {
-      try visitor.visitSingularStringField(value: self.warning, fieldNumber: 3)
+      try visitor.visitSingularStringField(value: self.warning, fieldNumber: 2)
     }
     try { if let v = self._run {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 4)
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 3)
     } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: JobsLogsResponse, rhs: JobsLogsResponse) -> Bool {
-    if lhs.output != rhs.output {return false}
-    if lhs.error != rhs.error {return false}
+    if lhs.records != rhs.records {return false}
     if lhs.warning != rhs.warning {return false}
     if lhs._run != rhs._run {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}

@@ -44,8 +44,8 @@ extension ApplicationRollout: JSONMessage {
 extension ApplicationVersion: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
-            "id": id, "created_at": createdAt, "node": node, "command": command, "changes": changes,
-            "current": current, "failure": failure,
+            "id": id, "number": number, "created_at": createdAt, "node": node, "command": command,
+            "changes": changes, "current": current, "failure": failure,
         ]
     }
 }
@@ -54,6 +54,22 @@ extension ApplicationPlanStep: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         ["slot": slot, "node": node, "action": action, "note": note]
     }
+}
+
+extension ApplicationPlanResponse: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["steps": steps, "changes": changes, "downtime": downtime]
+    }
+}
+
+extension ApplicationFieldChange: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> {
+        ["name": name, "field": field, "old_value": oldValue, "new_value": newValue]
+    }
+}
+
+extension ApplicationDowntime: JSONMessage {
+    package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "reason": reason] }
 }
 
 /// A container. What else its service has is in the definition of the app.
