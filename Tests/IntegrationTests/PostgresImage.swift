@@ -28,7 +28,9 @@ enum PostgresImage {
             fi
             if [ ! -s "$PGDATA/PG_VERSION" ]; then
                 [ -n "$POSTGRES_PASSWORD" ] || { echo 'POSTGRES_PASSWORD is not set'; exit 1; }
-                initdb --auth trust --no-sync --wal-segsize 1
+                echo "$POSTGRES_PASSWORD" > /tmp/password
+                initdb --auth trust --pwfile /tmp/password --no-sync --wal-segsize 1
+                echo 'host all all all scram-sha-256' >> "$PGDATA/pg_hba.conf"
                 echo "listen_addresses = '*'" >> "$PGDATA/postgresql.conf"
             fi
             exec "$@"
