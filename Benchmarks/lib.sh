@@ -50,8 +50,13 @@ lab_setup() {
     prepare
     prefix=bst$$
     quietly swift build "${lean_build[@]}" --package-path "$root" --product stellar-lab || fail "cannot build stellar-lab"
-    trap 'kill $(jobs -p) 2> /dev/null || true; lab clean > /dev/null 2>&1 || true; rm -rf "$work"' EXIT
+    trap lab_teardown EXIT
     STELLAR_PROGRAMS=$bin lab up --nodes "$1" > "$work/lab.log" 2>&1 || { cat "$work/lab.log" >&2; fail "the lab does not start"; }
+}
+lab_teardown() {
+    kill $(jobs -p) 2> /dev/null || true
+    lab clean > /dev/null 2>&1 || true
+    rm -rf "$work"
 }
 lab() { "$root/.build/debug/stellar-lab" "$@" --directory "$work/lab" --prefix "$prefix"; }
 # on NODE ARGUMENT...: sctl at a node of the lab.

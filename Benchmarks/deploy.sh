@@ -1,0 +1,96 @@
+#!/usr/bin/env bash
+# deploy.sh [ROUNDS]: measures how long it takes to replace the only replica of a server that starts instantly, from the start of
+# `sctl deploy` until the new version answers through the proxy (9 rounds). Each round also measures a plain create, and
+# `docker service update` on a one-node Swarm. Debian's Docker package is downloaded and unpacked for this, but not installed.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+help_if_requested "$@"
+rounds=${1:-9}
+lab_setup 1
+server='echo $VERSION > /tmp/index.html; exec httpd -f -p 8080 -h /tmp'
+timer=(/usr/bin/python3 "$root/Benchmarks/deploy_bench.py")
+
+# write_app NAME VERSION [FIELD]
+write_app() {
+    cat > "$work/$1.yaml" <<END
+name: $1
+services:
+  - name: main
+    image: busybox
+    process: {args: [sh, -c, '$server'], env: [VERSION=$2]}
+    stop_grace_period: 1ms
+    ${3-}
+END
+}
+
+# Swarm gets a network namespace of its own, because dockerd rewrites the firewall rules.
+netns=${prefix}swarm
+docker=("$work/docker/usr/bin/docker" --config "$work/docker/config" --host "unix://$work/docker.sock")
+start_swarm() {
+    (cd "$work" && apt-get download docker.io) > "$work/dockerd.log" 2>&1 || return 1
+    dpkg -x "$work"/docker.io_*.deb "$work/docker"
+    ip netns add "$netns"
+    inside ip link set lo up
+    start_containerd moby
+    echo "{\"deprecated-key-path\": \"$work/docker/key.json\"}" > "$work/docker/daemon.json"
+    background dockerd env PATH="$work/docker/usr/sbin:$PATH" dockerd --config-file "$work/docker/daemon.json" \
+        --host "unix://$work/docker.sock" --containerd "$work/containerd.sock" --pidfile "$work/docker/pid" \
+        --data-root "$work/docker/data" --exec-root "$work/docker/run"
+    dockerd_pid=$pid
+    wait_for 60 dockerd "${docker[@]}" info
+}
+stop_swarm() {
+    [ -n "${dockerd_pid-}" ] || return 0
+    "${docker[@]}" swarm leave --force > /dev/null 2>&1
+    kill "$dockerd_pid" && wait "$dockerd_pid"
+    awk -v w="$work/docker/" 'index($2, w) == 1 {print $2}' /proc/mounts | sort -r | xargs -r umount -l
+    ip netns delete "$netns"
+}
+trap 'set +e; stop_swarm; lab_teardown' EXIT
+
+has_swarm=true
+start_swarm || has_swarm=false
+if $has_swarm; then
+    mkdir -p "$work/image"/{bin,tmp}
+    cp /bin/busybox "$work/image/bin"
+    for name in sh httpd; do ln -s busybox "$work/image/bin/$name"; done
+    tar -C "$work/image" -c . | quietly "${docker[@]}" import - server
+    quietly "${docker[@]}" swarm init --advertise-addr 127.0.0.1
+    # A host port, because Swarm's routing mesh needs IPVS, which not every kernel has.
+    quietly "${docker[@]}" service create --name web --no-resolve-image --env VERSION=first --stop-grace-period 1ms \
+        --publish mode=host,published=8080,target=8080 server sh -c "$server"
+fi
+
+endpoint='endpoints: [{service: http, host: web.test, port: 8080}]'
+write_app plain 0
+write_app web first "$endpoint"
+quietly on 0 deploy -f "$work/web.yaml"
+
+creates=() answers=() exits=() swarm_answers=() swarm_exits=()
+for ((round = 0; round <= rounds; round++)); do
+    start=$(now_ms)
+    quietly on 0 deploy -f "$work/plain.yaml"
+    creates[round]=$(($(now_ms) - start))
+    quietly on 0 rm plain
+
+    write_app web $round "$endpoint"
+    times=$(in_host 0 "${timer[@]}" 80 $round "$bin/sctl" --addr "unix://$work/lab/0/state/stellar.sock" deploy -f "$work/web.yaml")
+    read -r 'answers[round]' 'exits[round]' <<< "$times"
+
+    $has_swarm || continue
+    times=$(inside "${timer[@]}" 8080 $round "${docker[@]}" service update --no-resolve-image --env-add VERSION=$round web)
+    read -r 'swarm_answers[round]' 'swarm_exits[round]' <<< "$times"
+done
+
+# Round 0 is a warm-up.
+answer=$(median "${answers[@]:1}")
+create=$(median "${creates[@]:1}")
+exited=$(median "${exits[@]:1}")
+report "new version answers, beside a plain create" "$answer" "$create"
+report "the command exits, beside a plain create" "$exited" "$create"
+if $has_swarm; then
+    report "new version answers, beside Swarm" "$answer" "$(median "${swarm_answers[@]:1}")"
+    report "the command exits, beside Swarm" "$exited" "$(median "${swarm_exits[@]:1}")"
+else
+    echo "Swarm was not measured: apt-get cannot download docker.io"
+fi

@@ -1,0 +1,42 @@
+"""deploy_bench.py PORT VERSION COMMAND...: times a deploy, for deploy.sh.
+
+Runs the command, and polls http://web.test on a local port until the page is VERSION. Prints the milliseconds until that
+response, and until the command exits.
+"""
+
+import http.client
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+port, version, *command = sys.argv[1:]
+
+
+def page():
+    connection = http.client.HTTPConnection("127.0.0.1", int(port), timeout=0.25)
+    try:
+        connection.request("GET", "/", headers={"Host": "web.test"})
+        return connection.getresponse().read().decode().strip()
+    except (OSError, http.client.HTTPException):
+        return None
+    finally:
+        connection.close()
+
+
+def wait_for_version():
+    while page() != version:
+        if time.monotonic() - start > 120:
+            sys.exit(f"version {version} did not answer within two minutes")
+        time.sleep(0.01)
+    return time.monotonic()
+
+
+with ThreadPoolExecutor() as pool:
+    start = time.monotonic()
+    answered = pool.submit(wait_for_version)
+    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    exited = time.monotonic()
+    if result.returncode != 0:
+        sys.exit(result.stdout)
+    print(round((answered.result() - start) * 1000), round((exited - start) * 1000))
