@@ -84,6 +84,7 @@ package struct LocalNode: LocalAppNode {
         // Reconcile and report only if this node's version of the app is the revision and rollout batch that the caller sent.
         // Failures of any other version would mislead the caller. Differences in placement records are ignored.
         if let version = cache.current.versions[name], version.command == sent.command, version.status == sent.status {
+            if let desired = cache.current.apps[name] { await reconciler.jobs.dispatch(desired) }
             outcome.failures = await reconciler.reconcile(name, occasion, progress)
             outcome.statuses = try await reconciler.currentStatus(of: [name])
         }

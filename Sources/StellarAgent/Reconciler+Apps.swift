@@ -22,8 +22,11 @@ extension Reconciler {
         // Undo the increments on return. Check for zero, because a replica's state machine may have been recreated, with a
         // fresh counter, while this function was suspended.
         defer { for id in waiting where machines[id]?.waitsForOthers ?? 0 > 0 { machines[id]?.waitsForOthers -= 1 } }
+        // A deploy must not start a finished replica of the revision that it replaces.
+        let old = cache.current.apps[name]?.rollout?.slots ?? []
         let request = { (machine: inout SlotMachine, token: SlotMachine.Token) in
-            machine.desired == nil ? machine.requestRemoval(token) : machine.request(occasion, token)
+            let occasion = old.contains(machine.id) ? .noticed : occasion
+            return machine.desired == nil ? machine.requestRemoval(token) : machine.request(occasion, token)
         }
         let failures = await self.request(ids.filter { !waiting.contains($0) }, progress, request)
         return waiting.isEmpty ? failures : failures + (await self.request(Array(waiting), progress, request))

@@ -72,7 +72,7 @@ extension Reconciler {
         strays.formUnion(await addresses.ids(node: node.id))
         // Keep the containers of apps whose records cannot be decoded: a newer release may have written them.
         let undecodable = cache.current.undecodable
-        return strays.subtracting(slots.map(\.id.description)).filter { id in
+        return strays.subtracting(slots.map(\.id.description) + runContainers).filter { id in
             ContainerID(id).map { undecodable[$0.app] == nil } ?? true
         }
     }
@@ -108,7 +108,10 @@ extension Reconciler {
     /// Failed removals are retried.
     private func remove(_ strays: Set<String>) async {
         let ids = strays.sorted()
-        let slots = ids.compactMap { ContainerID($0) }.filter { machines[$0]?.desired == nil }
+        let runs = runContainers
+        let slots = ids.filter { !runs.contains($0) }.compactMap { ContainerID($0) }.filter {
+            machines[$0]?.desired == nil
+        }
         for id in slots { logger.info("removing what belongs to no app", metadata: ["id": "\(id)"]) }
         // Remove all leftover containers concurrently, because each process may take its full stop grace period to exit.
         async let foreign: Void = removeForeign(ids.filter { ContainerID($0) == nil })
@@ -148,7 +151,7 @@ extension Reconciler {
         // Only log errors: failing to remove orphaned snapshots must not block daemon startup.
         var swept: [String] = []
         do {
-            swept += try await runner.runtime.sweep(keeping: strays.union(slots.map(\.id.description)))
+            swept += try await runner.runtime.sweep(keeping: strays.union(slots.map(\.id.description) + runContainers))
         } catch {
             logger.warning("cannot sweep the host", metadata: ["reason": "\(Cause(of: error).message)"])
         }

@@ -2,8 +2,8 @@ import Logging
 package import StellarCore
 package import StellarState
 
-/// Temporary containers, such as those of `sctl run`, which are not replicas and have no state machine. If the daemon crashes,
-/// it removes them when it starts again.
+/// Temporary containers, those of `sctl run` and of job runs. They are not replicas and have no state machine. After a crash,
+/// the daemon removes those of `sctl run`.
 extension Reconciler {
     /// Pulls the container's image if necessary.
     ///

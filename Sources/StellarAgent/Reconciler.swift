@@ -42,6 +42,7 @@ package actor Reconciler {
     /// The leases of replicas with `"availability": "once"`.
     package nonisolated let leases: Leases
     package nonisolated let volumes: VolumeKeeper
+    nonisolated let jobs: JobRunner
     package nonisolated let events: EventLog
     /// Image pulls in progress. A pull is cancelled if its replica no longer needs the image.
     package nonisolated let pulls = CancellableTasks<ContainerID>()
@@ -51,6 +52,8 @@ package actor Reconciler {
 
     /// The state machines of all replicas that are assigned to this node or still need cleaning up.
     package var machines: [ContainerID: SlotMachine] = [:]
+    /// The status of each job on this node. A job's replica has no container, and so no state machine.
+    var jobStatuses: [ContainerID: SlotStatus] = [:]
     var plannedChecks: [ContinuousClock.Instant: [PlannedCheck]] = [:]
     private var generation = 0
     /// The version of each app that was last applied to the state machines.
@@ -92,6 +95,7 @@ package actor Reconciler {
         self.events = events
         self.leases = leases
         self.volumes = volumes
+        jobs = JobRunner(clock: clock, logger: logger)
         self.clock = clock
         self.runner = runner
         start = clock.now
@@ -122,7 +126,9 @@ package actor Reconciler {
     package var slots: [Slot] { machines.values.compactMap(\.desired?.slot) }
 
     /// The status of each replica that users should see, including those being removed.
-    package var statuses: [ContainerID: SlotStatus] { machines.filter(\.value.isShown).mapValues(\.status) }
+    package var statuses: [ContainerID: SlotStatus] {
+        machines.filter(\.value.isShown).mapValues(\.status).merging(jobStatuses) { replica, _ in replica }
+    }
 
     /// One line for each unhealthy replica, with the reason.
     package var unhealthy: [String] {
@@ -147,6 +153,7 @@ package actor Reconciler {
                 for await names in changes { await self?.cacheChanged(names) }
             }
             group.addTask { await cache.run() }
+            group.addTask { await self.jobs.run(self) }
             group.addTask { [volumes] in
                 await volumes.run { [weak self] in
                     try await self?.stopUsers(of: $0, because: "its volumes are no longer the primary")
@@ -165,7 +172,9 @@ package actor Reconciler {
     private func handle(_ event: RuntimeSignal) async {
         switch event {
         case .exited(let id, let status):
-            guard let id = ContainerID(id), machines[id]?.desired != nil else { return }
+            guard let id = ContainerID(id) else { return }
+            if id.isTemporary { await jobs.exited(id) }
+            guard machines[id]?.desired != nil else { return }
             var ending = ending(status, id)
             let start = (machines[id]?.status.startedAt ?? 0) * 1000
             ending.output = await runner.files.lastLines(id, count: Self.shownLines, since: start)

@@ -121,13 +121,15 @@ package struct OrchestratorContext: Sendable {
 
     func agent(of view: NodeView) -> any AppNode { view.id == node.id ? agent : environment.agent(of: view) }
 
-    /// Runs `body` with an alarm that wakes whenever a replica's status or an app's desired state changes.
+    /// Runs `body` with an alarm that wakes whenever a replica's status, a job run or an app's desired state changes.
     func observingReplicas<Result>(_ body: (Alarm) async throws -> Result) async rethrows -> Result {
         let alarm = Alarm(clock: clock)
         let (statuses, apps) = (store.changes(in: Tables.replicas), cache.changes())
+        let runs = store.changes(in: Tables.jobRuns)
         return try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { for await _ in statuses { alarm.wake() } }
             group.addTask { for await _ in apps { alarm.wake() } }
+            group.addTask { for await _ in runs { alarm.wake() } }
             defer { group.cancelAll() }
             return try await body(alarm)
         }

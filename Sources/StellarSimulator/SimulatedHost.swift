@@ -22,6 +22,16 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         var gaveLeaseBack = false
         /// The inode of each volume that the task has mounted.
         var mounts: [VolumeID: Int] = [:]
+        /// The replica whose volumes a temporary container mounts.
+        var volumeOwner: ContainerID?
+    }
+
+    /// A process that was started.
+    struct Start {
+        var id: ContainerID
+        var process: Service.Process
+        /// The simulated time, in nanoseconds.
+        var time: Int64
     }
 
     struct State {
@@ -60,6 +70,8 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
         /// The steps since the last call to ``SimulatedHost/setFault(_:)``, if they are ``HostStep/isNumbered``.
         var log: [HostStep] = []
+        /// The processes that were started, in order.
+        var starts: [Start] = []
         /// The containers that were stopped, in order.
         var stopped: [String] = []
         /// The grace period of each container's last stop.
@@ -109,6 +121,15 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
     static let imageWithVolume = "docker.io/library/postgres"
 
     static func declaredVolumes(_ image: String) -> [String] { image.hasPrefix(imageWithVolume) ? ["/var/lib/db"] : [] }
+
+    /// A process whose arguments end in `exit STATUS after SECONDS` exits by itself.
+    static func exit(of process: Service.Process) -> (seconds: Int64, status: UInt32)? {
+        let words = Array((process.args + process.command).suffix(4))
+        guard words.count == 4, words[0] == "exit", words[2] == "after", let status = UInt32(words[1]),
+            let seconds = UInt16(words[3])
+        else { return nil }
+        return (Int64(seconds), status)
+    }
 
     static func canPull(_ image: String) -> Bool { !image.hasPrefix(missingImage) }
 
@@ -291,7 +312,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
             let id = slot.id.description
             guard state.containers[id] == nil else { return }
             guard state.hasImage(slot.service.image) else { throw HostFault(description: "create: no image") }
-            state.containers[id] = Container(service: slot.service)
+            state.containers[id] = Container(service: slot.service, volumeOwner: slot.volumeOwner)
         }
     }
 
@@ -305,7 +326,7 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
             guard let container = state.containers[id] else { throw HostFault(description: "no container \(id)") }
             guard state.namespaces.contains(id) else { throw HostFault(description: "no namespace for \(id)") }
             guard !container.isRunning else { throw HostFault(description: "\(id) is already running") }
-            let mounts = try state.mounts(of: replica, container.service)
+            let mounts = try state.mounts(of: container.volumeOwner ?? replica, container.service)
             state.containers[id]?.mounts = mounts
             state.lastPID += 1
             state.containers[id]?.pid = state.lastPID
@@ -328,6 +349,16 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
             state.containers[key]?.exitStatus = exitStatus
             state.containers[key]?.isRunning = exitStatus == nil
             state.writeToVolumes()
+            state.starts.append(
+                Start(id: id, process: container.service.process, time: state.simulation?.cluster.time ?? 0)
+            )
+            if let (cluster, life) = state.simulation, let (seconds, status) = Self.exit(of: container.service.process)
+            {
+                cluster.after(seconds * 1_000_000_000) {
+                    guard self.containers[key]?.pid == container.pid, self.running.contains(key) else { return }
+                    cluster.endProcess(key, on: life.index, status: status)
+                }
+            }
             // This check only reads the other hosts, so it is safe under this host's lock.
             if needsLease, let (cluster, life) = state.simulation { cluster.startedOnce(key, on: life.index) }
         }

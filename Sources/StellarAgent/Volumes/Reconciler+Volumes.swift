@@ -54,7 +54,7 @@ extension Reconciler {
         if let user = try await volumes.disk.users(of: ids).first {
             throw Cause(
                 .failedPrecondition,
-                "\(user.isTemporary ? "the \"sctl run\" container " : "")\(user) is still using volume \(ids[0])"
+                "\(user.isTemporary ? "the job or \"sctl run\" container " : "")\(user) is still using volume \(ids[0])"
             )
         }
     }

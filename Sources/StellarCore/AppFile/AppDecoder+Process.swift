@@ -32,18 +32,19 @@ extension AppDecoder {
             reader.report(inner.path("entrypoint") + "[0]", at: inner.offset("entrypoint"), message)
         }
         process.env = environment(inner)
-        if let text = reader.string(inner, "workdir"), !text.isEmpty {
-            if let problem = PathRule.problem(with: text) {
-                reader.report(inner.path("workdir"), at: inner.offset("workdir"), problem)
-            } else {
-                process.workdir = text
-            }
-        }
+        process.workdir = workdir(inner)
         return process
     }
 
+    mutating func workdir(_ fields: DocumentReader.Fields) -> String? {
+        guard let text = reader.string(fields, "workdir"), !text.isEmpty else { return nil }
+        guard let problem = PathRule.problem(with: text) else { return text }
+        reader.report(fields.path("workdir"), at: fields.offset("workdir"), problem)
+        return nil
+    }
+
     /// The user as `NAME`, `NAME:GROUP`, `UID` or `UID:GID`; nil if it is missing or empty.
-    private mutating func user(_ fields: DocumentReader.Fields) -> String? {
+    mutating func user(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "user"), !text.isEmpty else { return nil }
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
         // More than the names of useradd(8): images come from many tools.
@@ -61,7 +62,7 @@ extension AppDecoder {
         return text
     }
 
-    private mutating func environment(_ fields: DocumentReader.Fields) -> [String] {
+    mutating func environment(_ fields: DocumentReader.Fields) -> [String] {
         var entries: [String] = []
         var seen: Set<String> = []
         for (text, place) in limitedStrings(fields, "env", of: "strings such as \"KEY=value\"") {

@@ -23,7 +23,7 @@ extension AppDecoder {
         "networks": "containers join the cluster's network unless \"network\" is false",
         "expose": "containers reach all ports of each other; \"ports\" publishes one on the nodes",
         "tmpfs": "use \"mounts\" with \"type\": \"tmpfs\"",
-        "depends_on": "services start together; make the program wait for the services that it needs",
+        "schedule": "put it in \"job\"",
         "scale": "use \"replicas\"",
         "stop_timeout": "use \"stop_grace_period\"",
         "placement": "did you mean \"placement_preference\"?",
@@ -94,6 +94,7 @@ extension AppDecoder {
             reader.report(fields.path("update"), at: fields.offset("update"), message)
         }
         checkVolumes(of: service, fields)
+        checkJob(service, fields)
         if service.volumes.contains(where: { !$0.isOfImage }), service.update.order == .startFirst {
             let message =
                 "\"start_first\" does not work with volumes: the old replica stops before the new one starts; remove \"order\""
@@ -114,7 +115,8 @@ extension AppDecoder {
             let message = "\"api\" needs an app name of at most \(longestWithAPI) characters; shorten it"
             reader.report(fields.path("name"), at: fields.offset("name"), message)
         }
-        let longest = ContainerID(app: app, service: service.name, replica: max(0, service.replicas - 1)).description
+        let last = ContainerID(app: app, service: service.name, replica: max(0, service.replicas - 1))
+        let longest = (service.job == nil && service.preStart.isEmpty ? last : last.run(1)).description
         if longest.utf8.count > ContainerID.maximumLength {
             let message =
                 "the container id \(quoted(longest)) has \(longest.utf8.count) characters; the limit is "

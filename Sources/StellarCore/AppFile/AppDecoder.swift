@@ -48,6 +48,7 @@ struct AppDecoder {
         }
         checkPorts(placed.filter { !$0.service.ports.isEmpty })
         checkSharedVolumes(placed)
+        checkDependencies(placed)
         return services
     }
 

@@ -139,6 +139,28 @@ enum AppSchema {
         ("on_failure", .words(of: UpdatePolicy.FailureAction.self).described("What to do if a replica fails.")),
     ])
 
+    static let job = JSONSchema.object([
+        ("schedule", .string.described("When to run, in cron syntax: 0 3 * * *.")),
+        ("timezone", .string.described("The time zone of the schedule, such as Europe/Berlin. The default is UTC.")),
+        ("manual", .boolean.described("If true, the job runs only with sctl jobs run.")),
+        ("retries", .integer(0...JobPolicy.maximumRetries).described("How often to try a failed run again.")),
+        ("timeout", .duration.described("The time limit of each attempt. The default is 1h.")),
+    ])
+
+    static let step = JSONSchema.object(
+        required: ["command"],
+        [
+            ("command", .strings.described("Replaces the service's args or command.")),
+            ("user", .string.described("NAME, NAME:GROUP, UID or UID:GID.")),
+            ("workdir", .string.described("The working directory.")),
+            ("env", .strings.described("Additional environment variables, as KEY=value.")),
+            ("timeout", .duration.described("The time limit. The default is 1h.")),
+        ]
+    )
+
+    static let dependencyCondition = JSONSchema.words(of: DependencyCondition.self)
+    static let dependency = JSONSchema.object([("condition", dependencyCondition.described("What to wait for."))])
+
     static let resources = JSONSchema.object([
         ("cpu", .anyOf(.number, .string).described("CPUs, such as 0.5 or 500m.")),
         ("memory", .size.described("Memory including swap, such as 256MiB.")),

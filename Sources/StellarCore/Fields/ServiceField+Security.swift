@@ -71,6 +71,17 @@ extension Service.Process {
     }
 }
 
+extension PreStartStep {
+    /// The environment is secret.
+    var visibleParts: Self {
+        var step = Self(command: command)
+        step.user = user
+        step.workdir = workdir
+        step.timeout = timeout
+        return step
+    }
+}
+
 extension Endpoint {
     /// Passwords, headers and directives are secret.
     var visibleParts: Self {

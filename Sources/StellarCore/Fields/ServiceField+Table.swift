@@ -455,6 +455,47 @@ extension ServiceField {
             role: .admin,
             visibility: .visible
         ),
+        ServiceField(
+            "depends_on",
+            \.dependsOn,
+            summary: "The services that a deploy waits for before it starts or updates this one.",
+            format: FieldFormat(
+                schema: .anyOf(.strings, .map(of: .anyOf(AppSchema.dependencyCondition, AppSchema.dependency))),
+                decode: { $0.dependencies($1.fields) },
+                encode: { .map($0.mapValues(\.rawValue)) }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "pre_start",
+            \.preStart,
+            summary: "Commands that must succeed before a new revision starts, such as a migration.",
+            format: FieldFormat(
+                schema: .list(of: AppSchema.step),
+                decode: { $0.preStart($1.fields) },
+                encode: { .array($0.map(AppFile.node(of:))) }
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .only { $0.map(\.visibleParts) }
+        ),
+        ServiceField(
+            "job",
+            \.job,
+            summary: "Makes the service a job, which runs to completion: in a deploy, on a schedule or on request.",
+            format: .optional(
+                FieldFormat(
+                    schema: AppSchema.job,
+                    decode: { $0.job($1.fields) },
+                    encode: { AppFile.node(of: $0).value }
+                )
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
     ]
 
     static let names = all.map(\.name)

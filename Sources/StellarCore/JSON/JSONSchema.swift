@@ -14,7 +14,7 @@ struct JSONSchema: Sendable {
     static let number = Self(["type": .string("number")])
     static let string = Self(["type": .string("string")])
     static let strings = list(of: .string)
-    static let stringMap = Self(["type": .string("object"), "additionalProperties": string.value])
+    static let stringMap = map(of: .string)
     /// Bytes, or a string with a unit.
     static let size = anyOf(Self(["type": .string("integer"), "minimum": .number("0")]), .string)
     /// A duration in Go's format.
@@ -38,6 +38,8 @@ struct JSONSchema: Sendable {
     }
 
     static func list(of element: Self) -> Self { Self(["type": .string("array"), "items": element.value]) }
+
+    static func map(of value: Self) -> Self { Self(["type": .string("object"), "additionalProperties": value.value]) }
 
     static func anyOf(_ schemas: Self...) -> Self { Self(["anyOf": .array(schemas.map { JSONNode($0.value) })]) }
 

@@ -86,6 +86,12 @@ public struct Service: Sendable, Hashable {
     public var hasInit = false
     /// Devices of the node.
     public var devices: [Device] = []
+    /// The services that a deploy waits for before it starts or updates this one, by name.
+    public var dependsOn: [String: DependencyCondition] = [:]
+    /// Commands that must succeed, in order, before a new revision of the service starts.
+    public var preStart: [PreStartStep] = []
+    /// Makes the service a job; nil for a service that keeps running.
+    public var job: JobPolicy?
 
     /// The default of ``runtime``, which every containerd since 1.3 has. containerd 2 no longer has the original's
     /// `io.containerd.runc.v1`.

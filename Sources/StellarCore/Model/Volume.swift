@@ -155,8 +155,11 @@ extension Volume {
 
 extension Service {
     /// Gives the service a volume for each path that its image declares, unless a mount or a named volume covers it.
+    ///
+    /// A job gets none. Each of its runs starts afresh, and a backup job with a database's image must not be tied to one node.
     package mutating func setImageVolumes(_ paths: [String]) {
         volumes.removeAll(where: \.isOfImage)
+        guard job == nil else { return }
         let covered = (mounts.map(\.destination) + volumes.map(\.destination)).map(\.pathParts)
         let usable = paths.filter { path in
             PathRule.problem(with: path) == nil && !path.pathParts.isEmpty && !path.isKernelPath

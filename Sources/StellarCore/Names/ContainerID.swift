@@ -32,7 +32,7 @@ public struct ContainerID: Sendable, Hashable, LosslessStringConvertible {
         self.init(app: String(parts[0]), service: String(parts[1]), replica: replica)
     }
 
-    /// Whether it is a container of one command (`sctl run`), which no app has.
+    /// Whether this is the container of `sctl run` or of a job run, and not a replica.
     package var isTemporary: Bool { replica > AppFile.maximumReplicas }
 
     /// The id as text: `example.redis.0`.

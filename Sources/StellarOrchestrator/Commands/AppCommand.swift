@@ -54,6 +54,8 @@ package enum AppCommand: Sendable, Hashable, Codable {
 
     var isDeploy: Bool { if case .deploy = self { true } else { false } }
 
+    var isRollback: Bool { if case .rollback = self { true } else { false } }
+
     /// Tells the agents whether this command should also restart replicas that have exited (`requested`) or not (`noticed`).
     var occasion: Occasion {
         switch self {
@@ -137,6 +139,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
     func apply(to current: DesiredApp?, with inputs: Inputs) throws -> DesiredApp? {
         var next = try change(current, with: inputs)
         next?.addImageVolumes(inputs.placement.imageVolumes)
+        next?.startSchedules(after: current, now: inputs.now)
         next?.command = summary(given: current)
         next?.isRollbackRequested = self == .rollout(app, .undo)
         return next

@@ -61,6 +61,7 @@ struct CommandChecks {
                 "the endpoints of \(place) differ in their config; give them the same, or different paths"
             )
         }
+        for service in app.services { _ = try TimeZoneRules.named(service.job?.timeZone) }
         try await context.environment.checkProxySettings(of: app)
         let others = context.cache.current.apps.values
         if let objection = PortTable.objection(to: app, among: others, front: context.environment.proxyPorts) {

@@ -211,8 +211,11 @@ package struct CommandRunner: Sendable {
                         throw AppError.notFound(name)
                     }
                     try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
-                    guard let previous, command.spec(given: previous) != nil else { return target }
-                    return try target.firstBatch(from: previous, placement)
+                    guard command.spec(given: previous) != nil else { return target }
+                    let running = previous?.retiring(before: target) { id in
+                        previous?.assignment[id].flatMap { context.store.status(of: id, on: $0) }
+                    }
+                    return try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
                 }
             }
             // Check permissions again: while this command was pulling images, an admin may have deployed a privileged

@@ -22,8 +22,16 @@ package struct ReplicaRestarter: Sendable {
         let selection = try Selection(parsing: name)
         try await context.withApp(selection.app) {
             let desired = try context.cache.current.desired(selection.app)
-            let selected = desired.assignment.entries.map(\.slot).filter(selection.contains)
+            let selected = desired.assignment.entries.map(\.slot).filter { id in
+                selection.contains(id) && desired.app.service(named: id.service)?.job == nil && !desired.isHeld(id)
+            }
             guard !selected.isEmpty else {
+                if desired.assignment.entries.contains(where: { selection.contains($0.slot) }) {
+                    throw AppError(
+                        .failedPrecondition,
+                        "\(name) has no replicas to restart. To run a job: sctl jobs run NAME"
+                    )
+                }
                 guard let stopped = desired.stopped(selection).first else { throw AppError.notFound(name) }
                 let service = "\(desired.app.name).\(stopped.name)"
                 throw AppError(

@@ -4,13 +4,20 @@ import StellarStore
 
 // Pure functions that compute the batches of a rolling update or rollback.
 extension DesiredApp {
-    /// The first batch of the rolling update from `previous` to this state.
-    func firstBatch(from previous: DesiredApp, _ input: PlacementInput) throws -> DesiredApp {
-        let first = try rollout(from: previous).nextBatch(input)
+    /// The first batch of the deploy that leads from `previous` to this state.
+    ///
+    /// - Parameter runsSteps: whether `pre_start` steps and jobs run.
+    func firstBatch(from previous: DesiredApp?, _ input: PlacementInput, runsSteps: Bool = true) throws -> DesiredApp {
+        let first = try (previous.map(rollout) ?? self).staged(after: previous, runsSteps: runsSteps).nextBatch(input)
         guard first.rollout != nil else { return first }
         // A rollout stores the old and new revisions in one record. If that record exceeds the store's size limit, skip the
         // rolling update and replace all replicas at once.
-        return first.encoded.count <= StoreLimits.value ? first : self
+        guard first.encoded.count > StoreLimits.value else { return first }
+        guard first.rollout?.stages.isEmpty == false else { return self }
+        throw AppError(
+            .invalidArgument,
+            "\(app.name) is too large to be deployed in order; split it, or remove depends_on, pre_start and jobs"
+        )
     }
 
     /// The start of a rolling update: replicas that need a new container still have their old spec and node.
@@ -18,14 +25,14 @@ extension DesiredApp {
     /// - Returns: `self` if no replica needs a new container.
     func rollout(from previous: DesiredApp) -> DesiredApp {
         let plan = AppPlan(from: previous, to: self)
-        let changing = plan.steps.filter { $0.action == .replace || $0.from != nil }
+        let changing = plan.steps.filter { ($0.action == .replace || $0.from != nil) && $0.slot.service.job == nil }
         guard !changing.isEmpty else { return self }
         let services = Set(changing.map(\.slot.id.service))
         var (started, old) = (self, Set(changing.map(\.slot.id)))
         for (slot, _) in assignment.entries where services.contains(slot.service) { started.assignment[slot] = nil }
         let (before, after) = (previous.placed, placed)
         var hashes: [String: SpecificationHash] = [:]
-        for (slot, node) in previous.assignment.entries where services.contains(slot.service) {
+        for (slot, node) in before.assignment.entries where services.contains(slot.service) {
             // If the new spec drops a replica that has volumes, remove that replica right away. Left in the rollout, a batch
             // might remove a different replica instead, and each replica has its own data.
             if assignment[slot] == nil, app.service(named: slot.service)?.volumes.isEmpty == false { continue }
@@ -59,6 +66,9 @@ extension DesiredApp {
         if rollout != nil, rollbackReason.isEmpty { revisions.swapAt(0, 1) }
         return [revisions[0]] + revisions.dropFirst().filter { !$0.slots.isEmpty }
     }
+
+    /// The revision that a rollback of the next deploy returns to.
+    var rollbackTarget: Rollout.OldRevision { oldRevisions(of: [])[0] }
 
     /// An estimate of the app's state after the rollout, used to find the nodes that must pull the new images.
     ///
@@ -94,9 +104,9 @@ extension DesiredApp {
     {
         var next = self
         while var rollout = next.rollout {
-            let old = rollout.slots
+            let old = rollout.slots.filter { rollout.stages[$0.service] == nil }
             guard !old.isEmpty else {
-                next.rollout = nil
+                if rollout.stages.isEmpty { next.rollout = nil }
                 break
             }
             let available = input.cordoned.union(input.nodes.map(\.id))
@@ -118,7 +128,7 @@ extension DesiredApp {
             // End the rollout if this batch made no progress. Otherwise a malformed record that lists old replicas without a
             // node would cause an infinite loop.
             guard rollout != next.rollout || !startsNothing else {
-                next.rollout = nil
+                if rollout.stages.isEmpty { next.rollout = nil }
                 break
             }
             next.rollout = rollout
@@ -164,6 +174,9 @@ extension DesiredApp {
     /// - Throws: `PlacementErrors`.
     func rollback(_ input: PlacementInput, broken: Set<ContainerID>, because reason: String) throws -> DesiredApp {
         guard let good = rollout?.former.first else { return self }
+        guard rollout?.isFirstDeploy == false else {
+            throw AppError(.failedPrecondition, "\(app.name) has no earlier version; to delete it: sctl rm \(app.name)")
+        }
         var target = self
         target.app = good.app
         target.images = good.images
@@ -173,9 +186,11 @@ extension DesiredApp {
         return try target.rollout(from: self).nextBatch(input, broken: broken)
     }
 
-    func paused(because reason: String) -> DesiredApp {
+    func paused(because reason: String, failed: String? = nil) -> DesiredApp {
         var paused = self
         paused.rollout?.set(.paused, because: reason)
+        // Withdraw the request of a step that failed, so that it runs again when the rollout is resumed.
+        if let failed { paused.rollout?.stages[failed]?.run = nil }
         return paused
     }
 }

@@ -1,6 +1,7 @@
 import Logging
 import StellarCore
 import StellarState
+import StellarStore
 import StellarSystem
 
 /// Runs one rolling update: dispatches a batch, waits until its replicas are ready, and writes the next batch.
@@ -31,12 +32,16 @@ struct RolloutDriver {
     /// are updated when their node recovers.
     private var deferred: [ContainerID: String] = [:]
 
+    /// When a stage last advanced or had a reason to wait that has its own time limit.
+    private var lastStageProgress: ContinuousClock.Instant
+
     init(app: String, command: AppVersion.Write, context: OrchestratorContext, watcher: Watcher?) {
         name = app
         self.command = command
         self.context = context
         self.watcher = watcher
         gate = RolloutGate(now: context.clock.now)
+        lastStageProgress = context.clock.now
     }
 
     /// Drives the rollout until it has succeeded.
@@ -108,6 +113,12 @@ struct RolloutDriver {
             guard let rollout = desired.rollout else {
                 throw AppError(.aborted, "\(desired.rollbackReason); \(name) was rolled back")
             }
+            if rollout.isFirstDeploy, !rollout.reason.isEmpty {
+                throw AppError(
+                    .aborted,
+                    "\(rollout.reason). Fix that and deploy again, or remove the app: sctl rm \(name)"
+                )
+            }
             throw AppError(
                 .aborted,
                 "the rollout of \(name) is paused\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")"
@@ -139,7 +150,9 @@ struct RolloutDriver {
         _ replicas: [RolloutGate.Replica],
         _ alarm: Alarm
     ) async throws {
-        switch gate.verdict(replicas, now: context.clock.now) {
+        let verdict = gate.verdict(replicas, now: context.clock.now)
+        if try await advanceStages(desired, version, given: verdict, alarm) { return }
+        switch verdict {
         case .wait(let ids):
             for replica in replicas where ids.contains(replica.id) {
                 let message = gate.waitMessage(for: replica, now: context.clock.now)
@@ -151,7 +164,7 @@ struct RolloutDriver {
             await alarm.wait()
         case .passed:
             let unavailable = await context.nodes().filter { !$0.isAvailable }
-            for id in waiting.keys.sorted() {
+            for id in waiting.keys.sorted() where desired.rollout?.stages[id.service] == nil {
                 let node = desired.assignment[id] ?? ""
                 let lost = unavailable.first { $0.id == node }
                 progress(
@@ -163,7 +176,7 @@ struct RolloutDriver {
                     )
                 )
             }
-            waiting = [:]
+            waiting = waiting.filter { desired.rollout?.stages[$0.key.service] != nil }
             try await write(after: version) { input in
                 do { return try desired.nextBatch(input) } catch { return desired.paused(because: "\(error)") }
             }
@@ -175,6 +188,79 @@ struct RolloutDriver {
             )
             try await abort(desired, version, SlotFailure(id: id, code: .aborted, reason: reason))
         }
+    }
+
+    /// Starts, finishes or fails the steps of the staged services, and ends the stages that have nothing left to wait for.
+    ///
+    /// - Returns: false if the caller should act on `replicas`, the verdict about the updated replicas.
+    private mutating func advanceStages(
+        _ desired: DesiredApp,
+        _ version: AppVersion,
+        given replicas: RolloutGate.Verdict,
+        _ alarm: Alarm
+    ) async throws -> Bool {
+        guard let rollout = desired.rollout, !rollout.stages.isEmpty else { return false }
+        if case .failed = replicas { return false }
+        let (store, now) = (context.store, context.clock.now)
+        let available = await context.nodes().availableIDs
+        let planner = StagePlanner(
+            runs: store.jobRuns(of: name),
+            available: available,
+            status: { id in
+                desired.assignment[id].flatMap { available.contains($0) ? store.status(of: id, on: $0) : nil }
+            },
+            nonce: "\(command.origin) \(command.stamp.rawValue)"
+        )
+        switch planner.verdict(desired) {
+        case .advance(let next, let finished):
+            for run in finished {
+                let message = "\(desired.describeStep(of: run.replica.service)) succeeded"
+                let state: SlotState = run.trigger == .deploy ? .stopped : .waiting
+                progress(SlotProgress(id: run.replica, node: run.node, state: state, message: message, log: run.output))
+            }
+            waiting = waiting.filter {
+                next.rollout?.stages[$0.key.service] != nil || rollout.stages[$0.key.service] == nil
+            }
+            lastStageProgress = now
+            try await write(after: version) { _ in next }
+        case .failed(let id, let reason, let output):
+            progress(
+                SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .failed, message: reason, log: output)
+            )
+            try await abort(desired, version, service: id.service, because: "\(name).\(id.service): \(reason)")
+        case .wait(let messages):
+            for (service, message) in messages.sorted(by: { $0.key < $1.key }) {
+                guard let (id, node) = desired.assignment.entries.first(where: { $0.slot.service == service }),
+                    waiting.updateValue(message, forKey: id) != message
+                else { continue }
+                progress(SlotProgress(id: id, node: node, state: .waiting, message: message))
+            }
+            // A node starts a run only when a driver asks it directly, so ask again until the run has started.
+            let unanswered = rollout.stages.values.compactMap(\.run).filter { request in
+                !planner.runs.contains { $0.request == request.id }
+            }
+            if !unanswered.isEmpty, let records = store.records(of: name), records.version == version {
+                let nodes = available.intersection(unanswered.map(\.node))
+                _ = await context.dispatcher.apply(records, AppPlan(from: nil, to: nil), on: nodes, .noticed) { _ in }
+            }
+            let isRolling = replicas != .passed || rollout.slots.contains { rollout.stages[$0.service] == nil }
+            if isRolling || planner.isBusy(desired) { lastStageProgress = now }
+            guard !isRolling else { return false }
+            // Blame a service that is not just waiting for another staged service.
+            let stuck = messages.keys.sorted().min {
+                desired.app.dependencies(of: $0).count < desired.app.dependencies(of: $1).count
+            }
+            if let stuck, let limit = desired.app.service(named: stuck)?.update.progressDeadline,
+                now - lastStageProgress >= limit
+            {
+                let reason = "\(name).\(stuck): gave up after \(GoDuration.format(limit)) of \(messages[stuck] ?? "")"
+                try await abort(desired, version, service: stuck, because: reason)
+            } else {
+                alarm.set(now + Self.period)
+                await alarm.wait()
+            }
+        }
+        return true
     }
 
     /// Lets the rollout continue without the failed replica `id` if its node is at fault (containerd is down or the disk is
@@ -195,22 +281,32 @@ struct RolloutDriver {
         return true
     }
 
-    /// Rolls back or pauses the rollout after a replica has failed. A failure during a rollback always pauses, for the user
-    /// to decide.
     private mutating func abort(_ desired: DesiredApp, _ version: AppVersion, _ failure: SlotFailure) async throws {
-        failures = []
         let reason = "\(failure.id) does not work: \(failure.reason)"
+        try await abort(desired, version, service: failure.id.service, broken: [failure.id], because: reason)
+    }
+
+    /// Rolls back or pauses the rollout after a replica or a step has failed. A first deploy and a rollback have nothing to go
+    /// back to, so they pause.
+    private mutating func abort(
+        _ desired: DesiredApp,
+        _ version: AppVersion,
+        service: String,
+        broken: Set<ContainerID> = [],
+        because reason: String
+    ) async throws {
+        failures = []
         let pauses =
-            desired.app.service(named: failure.id.service)?.update.onFailure == .pause
-            || !desired.rollbackReason.isEmpty
+            desired.app.service(named: service)?.update.onFailure == .pause
+            || !desired.rollbackReason.isEmpty || desired.rollout?.isFirstDeploy == true
         context.logger.warning(
             pauses ? "rollout paused" : "rolling back",
             metadata: ["app": "\(name)", "reason": "\(reason)"]
         )
         try await write(after: version) { input in
-            guard !pauses else { return desired.paused(because: reason) }
+            guard !pauses else { return desired.paused(because: reason, failed: service) }
             do {
-                return try desired.rollback(input, broken: [failure.id], because: reason)
+                return try desired.rollback(input, broken: broken, because: reason)
             } catch {
                 return desired.paused(because: "\(reason); cannot roll back: \(error)")
             }
@@ -229,7 +325,7 @@ extension DesiredApp {
     fileprivate var updatedReplicas: [RolloutGate.Replica] {
         let (old, pinned) = (rollout?.slots ?? [], pinned)
         let former = (rollout?.former ?? []).map { $0.app.pinned(to: $0.images) }
-        let changing = pinned.services.filter { service in
+        let changing = pinned.services.filter { $0.job == nil && rollout?.stages[$0.name] == nil }.filter { service in
             old.contains { $0.service == service.name }
                 || former.contains { $0.service(named: service.name) != service }
         }

@@ -67,7 +67,7 @@ extension SimulatedHost.State {
 
     /// The inodes of the volumes that a container mounts.
     func mounts(of id: ContainerID, _ service: Service) throws -> [VolumeID: Int] {
-        if let (cluster, _) = simulation {
+        if let (cluster, _) = simulation, service.job == nil {
             for path in SimulatedHost.declaredVolumes(service.image)
             where !service.volumes.contains(where: { $0.destination == path }) {
                 let history = cluster.ledger.history(of: id.app)

@@ -25,6 +25,8 @@ package struct DesiredApp: StoredValue {
     /// The services whose replica count was set with `sctl apps scale`. Deploying an app file that omits `replicas` keeps
     /// that count.
     package var scaled: Set<String> = []
+    /// When each scheduled job got its schedule, in seconds since 1970.
+    package var scheduledSince: [String: Int64] = [:]
     /// The replicas that are moving to another node.
     package var moves: [ContainerID: Move] = [:]
     /// For each replica, the latest placement record already included in this state. The merge ignores that record and older
@@ -59,19 +61,27 @@ package struct DesiredApp: StoredValue {
     /// ``app`` with a digest in each image name.
     package var pinned: App { app.pinned(to: images) }
 
-    /// The node and the current spec of each replica.
+    /// The node and the current spec of each replica, except those that a rollout has not let start yet.
     package var placed: PlacedApp {
         var placed = PlacedApp(pinned, on: assignment)
+        if rollout?.stages.isEmpty == false {
+            for (id, _) in assignment.entries where isHeld(id) { placed.assignment[id] = nil }
+        }
         placed.former = rollout?.services ?? [:]
         return placed
     }
 
-    /// The replicas that a node should run, sorted by id.
+    /// Whether a replica has a node, but must wait for its dependencies or `pre_start` steps before it first starts.
+    package func isHeld(_ id: ContainerID) -> Bool { rollout?.stages[id.service]?.isNew == true }
+
+    /// The replicas that a node should run, sorted by id. Jobs are left out, because only their runs have containers.
     package func slots(on node: String) -> [Slot] {
-        let ids = ids(on: node)
+        let ids = ids(on: node).filter { !isHeld($0) }
         guard !ids.isEmpty else { return [] }
         let placed = placed
-        return ids.compactMap { id in placed.service(of: id).map { Slot(id: id, service: $0) } }
+        return ids.compactMap { id in placed.service(of: id).map { Slot(id: id, service: $0) } }.filter {
+            $0.service.job == nil
+        }
     }
 
     /// The specs of a service's replicas that the rollout has not updated yet, by replica number.

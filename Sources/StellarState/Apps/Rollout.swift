@@ -1,6 +1,6 @@
 package import StellarCore
 
-/// A rolling update in progress: the replicas that still run an older revision.
+/// A deploy in progress: the replicas that still run an older revision, and the services that must wait before they change.
 package struct Rollout: Sendable, Hashable, Codable {
     package enum State: String, Sendable, Hashable, Codable {
         case running
@@ -22,13 +22,50 @@ package struct Rollout: Sendable, Hashable, Codable {
         }
     }
 
-    /// The revisions being replaced; never empty. A rollback returns to the first one, even if no replica runs it any more.
+    /// The progress of a service that is waiting for its dependencies or its ``Service/deployRuns``. Until the stage ends, none
+    /// of the service's replicas start or change.
+    package struct Stage: Sendable, Hashable, Codable {
+        /// Whether the service has no replicas yet.
+        package var isNew: Bool
+        /// The indexes of the service's ``Service/deployRuns`` that have not succeeded yet.
+        package var steps: [Int]
+        /// The request to run the first of ``steps``; nil while the service waits for its dependencies.
+        package var run: Run?
+
+        package init(isNew: Bool, steps: [Int]) {
+            self.isNew = isNew
+            self.steps = steps
+        }
+    }
+
+    /// Asks a node for a ``JobRun``.
+    package struct Run: Sendable, Hashable, Codable {
+        /// Identifies the request, so that it runs only once even if another node takes over the rollout.
+        package var id: String
+        /// The replica whose volumes the run mounts.
+        package var replica: ContainerID
+        package var node: String
+
+        package init(id: String, replica: ContainerID, node: String) {
+            self.id = id
+            self.replica = replica
+            self.node = node
+        }
+    }
+
+    /// The services that are waiting, by name.
+    package var stages: [String: Stage] = [:]
+    /// The revisions being replaced; never empty. A rollback returns to the first one, even if no replica runs it any more. In a
+    /// first deploy, that revision has no services.
     package var former: [OldRevision]
     package var state = State.running
     /// Why the rollout is paused; empty if the user paused it.
     package var reason = ""
 
     package init(former: [OldRevision]) { self.former = former }
+
+    /// Whether there is no earlier revision to roll back to.
+    package var isFirstDeploy: Bool { former.first?.app.services.isEmpty ?? true }
 
     /// The replicas that have not been updated yet.
     package var slots: Set<ContainerID> { former.reduce(into: []) { $0.formUnion($1.slots) } }

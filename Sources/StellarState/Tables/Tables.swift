@@ -13,7 +13,7 @@ package enum Tables {
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout,
         pendingCommands(of: Never.self).layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
-        replicas.layout,
+        replicas.layout, jobRuns.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout,
         subnets.layout, routes.layout, dnsRecords.layout,
         proxyFiles.layout, proxyGeneration.layout,
@@ -76,6 +76,15 @@ package enum Tables {
     /// The reason why a node cannot run containers. Healthy nodes have no record.
     package static let nodeTrouble: Table<String, NodeTrouble> = nodeTable("trouble/")
     package static let replicas: Table<NestedKey<ContainerID>, ReplicaStatus> = nodeTable("replicas/")
+
+    /// Recent job runs, by container and node. They survive `sctl cluster forget`, so that the job's next node knows when the
+    /// schedule last ran.
+    package static let jobRuns = Table<NestedKey<String>, JobRun>(
+        "job runs",
+        bucket: StoreBucket.nodes,
+        prefix: "jobs/",
+        codec: .json
+    )
 
     private static func nodeTable<Key, Value: Codable>(_ prefix: String) -> Table<Key, Value> {
         Table("node status", bucket: StoreBucket.nodes, prefix: prefix, codec: .json, owner: .node)

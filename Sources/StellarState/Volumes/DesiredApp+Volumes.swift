@@ -6,7 +6,11 @@ extension DesiredApp {
         guard specs.contains(where: { $0.services.contains { !$0.volumes.isEmpty } }) else { return [] }
         let placed = placed
         return assignment.entries.compactMap { id, _ in
-            let volumes = placed.service(of: id)?.volumeIDs(of: id) ?? []
+            var volumes = placed.service(of: id)?.volumeIDs(of: id) ?? []
+            // A `pre_start` step mounts the volumes of the new revision while the replica still runs the old one.
+            if rollout?.stages[id.service]?.run?.replica == id {
+                volumes = Set(volumes + (app.service(named: id.service)?.volumeIDs(of: id) ?? [])).sorted()
+            }
             return volumes.isEmpty ? nil : (id, volumes)
         }
     }

@@ -19,9 +19,10 @@ import Testing
         let objects = [
             AppSchema.process, AppSchema.mount, AppSchema.volume, AppSchema.endpoint, AppSchema.http, AppSchema.port,
             AppSchema.placementPreference, AppSchema.restart, AppSchema.update, AppSchema.resources,
-            AppSchema.healthCheck, AppSchema.capabilities, AppSchema.logging, AppSchema.standby,
+            AppSchema.healthCheck, AppSchema.capabilities, AppSchema.logging, AppSchema.standby, AppSchema.job,
+            AppSchema.step, AppSchema.dependency,
         ]
-        #expect(objects.map(\.names.count) == [8, 5, 5, 5, 15, 2, 5, 4, 5, 4, 13, 2, 2, 2])
+        #expect(objects.map(\.names.count) == [8, 5, 5, 5, 15, 2, 5, 4, 5, 4, 13, 2, 2, 2, 5, 5, 1])
     }
 
     @Test func aRowDecidesRoleAndVisibility() {

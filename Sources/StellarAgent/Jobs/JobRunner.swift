@@ -1,0 +1,200 @@
+import Logging
+package import StellarCore
+package import StellarState
+import StellarStorage
+import StellarStore
+import StellarSystem
+
+/// Starts the job runs of this node, and keeps their history. ``JobPlanner`` decides, and a ``RunSupervisor`` carries out each
+/// run.
+actor JobRunner {
+    /// How long a node must have had a job before it starts a scheduled run. The job's previous node may just have started that
+    /// run, and its record needs time to arrive.
+    private static let handoverDelay = Duration.seconds(5)
+    /// The longest pause while this node has a schedule, so that a change of the wall clock is noticed.
+    private static let period = Duration.seconds(30)
+
+    private nonisolated let controller: Controller
+    /// Held from choosing a run's number until its record is written.
+    private let lock = KeyedLock<String>()
+    /// The runs in progress on this node, by container. An alarm wakes the run's supervisor.
+    private var supervised: [ContainerID: Alarm] = [:]
+    /// The requests that a rollout driver has sent to this node. A request that arrives only by replication is not started,
+    /// because it may be from a deploy that ended while this node was unreachable.
+    private var dispatched: [String: Set<String>] = [:]
+    /// Since when this node has been entitled to each schedule.
+    private var ownedSince: [ContainerID: ContinuousClock.Instant] = [:]
+
+    init(clock: HostClock, logger: Logger) {
+        controller = Controller(failure: "cannot run jobs", clock: clock, logger: logger)
+    }
+
+    /// Runs until cancelled.
+    nonisolated func run(_ agent: Reconciler) async {
+        await agent.receiveRecords(within: agent.recordsWait)
+        await controller.run(on: [agent.cache.changes(), agent.store.changes(in: Tables.jobRuns)]) {
+            try await self.reconcile(agent)
+        }
+    }
+
+    /// Lets the runs start that an app's rollout currently asks of this node.
+    func dispatch(_ desired: DesiredApp) {
+        let requests = (desired.rollout?.stages ?? [:]).values.compactMap(\.run?.id)
+        dispatched[desired.app.name] = requests.isEmpty ? nil : Set(requests)
+        if !requests.isEmpty { controller.wake() }
+    }
+
+    /// Handles the exit of a temporary container.
+    func exited(_ container: ContainerID) { supervised[container]?.wake() }
+
+    /// Starts a run of a job on request.
+    func start(_ job: ContainerID, _ agent: Reconciler) async throws -> JobRun {
+        try await lock.withUncancelledLock(job.app) {
+            let name = "\(job.app).\(job.service)"
+            guard let planner = await self.planner(job.app, agent), let run = planner.newRun(of: job, .manual) else {
+                throw Cause(.failedPrecondition, "\(name) is stopped, or is not a job")
+            }
+            if let obstacle = planner.obstacle(to: job) {
+                throw Cause(.failedPrecondition, "cannot start \(name): \(obstacle)")
+            }
+            try await self.begin(run, agent)
+            return run
+        }
+    }
+
+    private func reconcile(_ agent: Reconciler) async throws {
+        let cache = agent.cache.current
+        let keys = agent.store.keys(in: Tables.jobRuns)
+        // Only the apps with runs here or with jobs or steps need any work, which is usually none.
+        var names = Set(keys.filter { $0.child == agent.node.id }.compactMap { ContainerID($0.parent)?.app })
+        names.formUnion(
+            cache.apps.filter { $0.value.app.services.contains { $0.job != nil || !$0.preStart.isEmpty } }.keys
+        )
+        var statuses: [ContainerID: SlotStatus] = [:]
+        var failure: (any Error)?
+        for name in names.sorted() {
+            do {
+                try await lock.withLock(name) { try await self.startRuns(of: name, agent) }
+            } catch {
+                failure = error
+            }
+            guard let planner = await planner(name, agent) else { continue }
+            for job in planner.jobs { statuses[job] = planner.status(of: job) }
+        }
+        ownedSince = ownedSince.filter { statuses[$0.key] != nil }
+        dispatched = dispatched.filter { cache.apps[$0.key] != nil }
+        await agent.setJobStatuses(statuses)
+        // A supervisor stops its run if the service has been stopped or deleted.
+        for (_, alarm) in supervised.sorted(by: { $0.key < $1.key }) { alarm.wake() }
+        try await deleteOrphanedRuns(keys, agent)
+        if let failure { throw failure }
+    }
+
+    private func planner(_ app: String, _ agent: Reconciler) async -> JobPlanner? {
+        let available = await agent.volumes.nodes.nodes().availableIDs
+        guard let desired = agent.cache.current.apps[app] else { return nil }
+        return JobPlanner(
+            node: agent.node.id,
+            desired: desired,
+            runs: agent.store.jobRuns(of: app),
+            available: available,
+            now: agent.clock.unixSeconds
+        )
+    }
+
+    private func startRuns(of app: String, _ agent: Reconciler) async throws {
+        // Resume the runs that were in progress when the daemon stopped.
+        for run in agent.store.jobRuns(of: app) where run.node == agent.node.id && run.state == .running {
+            supervise(run, agent)
+        }
+        guard let planner = await planner(app, agent) else { return }
+        let requested = planner.requestedRuns.filter { dispatched[app]?.contains($0.request ?? "") == true }
+        let scheduled = planner.jobs.filter { isDue($0, planner, agent) }.compactMap {
+            planner.newRun(of: $0, .schedule)
+        }
+        for run in requested + scheduled { try await begin(run, agent) }
+        let expired = planner.expiredRuns.filter { supervised[$0.container] == nil }
+        if !expired.isEmpty {
+            try await agent.store.write(expired.map { Tables.jobRuns.delete($0.key) }, durability: .lazy)
+        }
+    }
+
+    /// Whether a scheduled run should start now. If not, schedules the next check.
+    private func isDue(_ job: ContainerID, _ planner: JobPlanner, _ agent: Reconciler) -> Bool {
+        guard let next = try? planner.desired.nextRun(of: job.service, runs: planner.runs, now: planner.now) else {
+            return false
+        }
+        let now = agent.clock.now
+        let machines = planner.available.union(agent.store.machines)
+        let needsMajority = planner.desired.app.service(named: job.service)?.runsOnce == true
+        let isOwner =
+            planner.desired.assignment[job] == agent.node.id
+            && (!needsMajority || planner.available.count * 2 > machines.count)
+        ownedSince[job] = isOwner ? ownedSince[job] ?? now : nil
+        if let since = ownedSince[job], now - since >= Self.handoverDelay, next <= planner.now,
+            planner.obstacle(to: job) == nil
+        {
+            return true
+        }
+        let wait = Duration.seconds(next) - .milliseconds(agent.clock.unixMilliseconds)
+        controller.wake(after: wait > .zero ? min(wait, Self.period) : .seconds(1))
+        return false
+    }
+
+    private func begin(_ run: JobRun, _ agent: Reconciler) async throws {
+        try await agent.store.write([Tables.jobRuns.put(run, at: run.key)])
+        agent.events.add(
+            "\(run.replica.app).\(run.replica.service)",
+            "run \(run.number) started (\(run.trigger.rawValue))"
+        )
+        supervise(run, agent)
+    }
+
+    private func supervise(_ run: JobRun, _ agent: Reconciler) {
+        guard supervised[run.container] == nil else { return }
+        let alarm = Alarm(clock: agent.clock)
+        supervised[run.container] = alarm
+        agent.queue.submit {
+            var supervisor = RunSupervisor(run: run, agent: agent, alarm: alarm)
+            await supervisor.supervise()
+            await self.finished(run.container)
+        }
+    }
+
+    private func finished(_ container: ContainerID) { supervised[container] = nil }
+
+    /// Deletes the history of services that no longer exist. Each node deletes its own runs, and those of forgotten nodes.
+    private func deleteOrphanedRuns(_ keys: [NestedKey<String>], _ agent: Reconciler) async throws {
+        let cache = agent.cache.current
+        let orphans = keys.filter { key in
+            guard let id = ContainerID(key.parent), key.child == agent.node.id || agent.store.isForgotten(key.child),
+                agent.store.hasSynced, cache.undecodable[id.app] == nil
+            else { return false }
+            // The run of a job that a failed deploy added stays, so that the user can read its log.
+            if let desired = cache.apps[id.app], !desired.rollbackReason.isEmpty { return false }
+            let isRunning = key.child == agent.node.id && agent.store.get(key, from: Tables.jobRuns)?.state == .running
+            return !isRunning && cache.apps[id.app]?.specs.contains { $0.service(named: id.service) != nil } != true
+        }
+        if !orphans.isEmpty { try await agent.store.write(orphans.map(Tables.jobRuns.delete), durability: .lazy) }
+    }
+}
+
+extension Reconciler {
+    /// Starts a run of a job that is placed on this node.
+    ///
+    /// - Parameter id: the job's replica.
+    /// - Throws: FailedPrecondition if the job is stopped, is being deployed, or is already running.
+    package nonisolated func startJob(_ id: ContainerID) async throws -> JobRun { try await jobs.start(id, self) }
+
+    /// The containers of this node's runs that are in progress.
+    nonisolated var runContainers: [String] {
+        store.rows(in: Tables.jobRuns).filter { $0.value.node == node.id && $0.value.state == .running }
+            .map(\.value.container.description)
+    }
+
+    fileprivate func setJobStatuses(_ statuses: [ContainerID: SlotStatus]) {
+        guard statuses != jobStatuses else { return }
+        jobStatuses = statuses
+        statusSignal.yield()
+    }
+}

@@ -1,0 +1,185 @@
+import StellarCore
+import StellarState
+
+// Pure functions that order a deploy: `depends_on`, `pre_start` steps and jobs.
+extension DesiredApp {
+    /// Adds a stage for each changed service that has to wait before its replicas start or are replaced.
+    ///
+    /// - Parameter runsSteps: false for `sctl rollback`, which must not run the migrations of an older revision again.
+    /// - Precondition: `self` is the result of ``rollout(from:)``.
+    func staged(after previous: DesiredApp?, runsSteps: Bool) -> DesiredApp {
+        let (before, started) = (previous?.pinned, Set(previous?.placed.assignment.entries.map(\.slot.service) ?? []))
+        var changed: [String: Rollout.Stage] = [:]
+        for service in pinned.services where service.replicas > 0 {
+            let old = before?.service(named: service.name)
+            let unfinished = previous?.rollout?.stages[service.name]
+            let isSame = old.map { $0.runHashes == service.runHashes } ?? false
+            let isNew = !started.contains(service.name) || old?.job != nil && service.job == nil
+            guard !isSame || isNew || unfinished != nil || rollout?.isChanging(service.name) == true else { continue }
+            var stage = Rollout.Stage(isNew: isNew, steps: [])
+            if runsSteps, isSame, let unfinished {
+                // The same deploy was interrupted. Keep its progress, so that a step that is running does not run twice.
+                stage.steps = unfinished.steps
+                stage.run = unfinished.run
+            } else if runsSteps, !isSame || isNew && previous?.stopped[service.name] == nil {
+                stage.steps = Array(service.deployRuns.indices)
+            }
+            changed[service.name] = stage
+        }
+        let hasSteps = changed.values.contains { !$0.steps.isEmpty }
+        let stages = changed.filter { name, stage in
+            !stage.steps.isEmpty || app.service(named: name)?.dependsOn.isEmpty == false || hasSteps && !stage.isNew
+        }
+        guard !stages.isEmpty else { return self }
+        var staged = self
+        staged.rollout =
+            rollout ?? Rollout(former: [previous?.rollbackTarget ?? .init(app: App(name: app.name), images: [:])])
+        staged.rollout?.stages = stages
+        return staged
+    }
+
+    /// The reason why a staged service cannot begin yet; nil if it can.
+    ///
+    /// - Parameter status: the status of a replica; nil if its node is unreachable or has not reported it.
+    func obstacle(to service: String, status: (ContainerID) -> ReplicaStatus?) -> String? {
+        guard let rollout, let stage = rollout.stages[service] else { return nil }
+        for (name, condition) in (app.service(named: service)?.dependsOn ?? [:]).sorted(by: { $0.key < $1.key })
+        where !meets(condition, name, status) {
+            let verb =
+                app.service(named: name)?.job != nil ? "complete" : condition == .healthy ? "be healthy" : "start"
+            return "waiting for \(name) to \(verb)"
+        }
+        // No running replica is replaced until all steps have succeeded, so that a failed migration leaves the whole old
+        // version running. Services that those steps depend on must go first, though.
+        let migrating = rollout.stages.filter { !$0.value.steps.isEmpty }.keys.sorted()
+        guard stage.steps.isEmpty, !stage.isNew, let first = migrating.first,
+            !migrating.contains(where: { app.dependencies(of: $0).contains(service) })
+        else { return nil }
+        return "waiting for \(app.service(named: first)?.job == nil ? "the pre_start steps of" : "job") \(first)"
+    }
+
+    private func meets(
+        _ condition: DependencyCondition,
+        _ name: String,
+        _ status: (ContainerID) -> ReplicaStatus?
+    ) -> Bool {
+        guard rollout?.stages[name] == nil, rollout?.isChanging(name) != true else { return false }
+        // A job without a stage has completed. A stopped service is not waited for, because it would never start.
+        guard let service = pinned.service(named: name), service.job == nil else { return true }
+        let replicas = assignment.entries.map(\.slot).filter { $0.service == name }
+        let specification = SpecificationHash(of: service)
+        let statuses = replicas.compactMap(status).map { $0.specification ?? specification == specification ? $0 : nil }
+        func hasStarted(_ status: ReplicaStatus?) -> Bool {
+            status?.state == .known(.running) || status?.state == .known(.stopped) && status?.isOver == true
+        }
+        guard statuses.contains(where: hasStarted) else { return replicas.isEmpty }
+        return condition != .healthy
+            || statuses.allSatisfy { hasStarted($0) && $0?.health ?? .known(.healthy) == .known(.healthy) }
+    }
+
+    /// This state without the finished replicas of services that `next` changes, such as a one-off service that has exited.
+    /// They are removed instead of being rolled, so that neither the rollout nor its rollback runs the old version again.
+    func retiring(before next: DesiredApp, status: (ContainerID) -> ReplicaStatus?) -> DesiredApp {
+        var retired = self
+        let (old, new) = (pinned, next.pinned)
+        for service in old.services where service.job == nil && rollout?.isChanging(service.name) != true {
+            let replicas = assignment.entries.map(\.slot).filter { $0.service == service.name }
+            guard service.restart.condition != .always, !service.isGlobal, !replicas.isEmpty,
+                replicas.allSatisfy({ status($0)?.isOver == true }),
+                new.service(named: service.name).map(SpecificationHash.init) != SpecificationHash(of: service)
+            else { continue }
+            for id in replicas { retired.assignment[id] = nil }
+            retired.setReplicas(of: service.name, to: 0)
+        }
+        return retired
+    }
+}
+
+extension Service {
+    /// The hashes of the service's container and of the containers that a deploy of it runs.
+    fileprivate var runHashes: [SpecificationHash] { ([self] + deployRuns).map(SpecificationHash.init) }
+}
+
+/// Moves the stages of a rollout forward. It is a pure function of the stored state and the reports of the nodes.
+struct StagePlanner {
+    enum Verdict: Sendable, Hashable {
+        /// Nothing can happen yet. The value has a progress message for each waiting service.
+        case wait([String: String])
+        /// The stages have changed. `finished` lists the runs that succeeded.
+        case advance(DesiredApp, finished: [JobRun])
+        case failed(ContainerID, reason: String, output: [String])
+    }
+
+    /// The app's runs on all nodes.
+    var runs: [JobRun]
+    var available: Set<String>
+    /// The status of a replica; nil if its node is unreachable or has not reported it.
+    var status: (ContainerID) -> ReplicaStatus?
+    /// Makes the ids of new requests unique.
+    var nonce: String
+
+    func verdict(_ desired: DesiredApp) -> Verdict {
+        var next = desired
+        var finished: [JobRun] = []
+        var messages: [String: String] = [:]
+        for (name, var stage) in (desired.rollout?.stages ?? [:]).sorted(by: { $0.key < $1.key }) {
+            if let request = stage.run {
+                // If the rollout had two drivers during a partition, there may be two runs. One success is enough.
+                let answers = runs.filter { $0.request == request.id }
+                let step = desired.describeStep(of: name)
+                if let run = answers.first(where: { $0.state == .succeeded }) {
+                    finished.append(run)
+                    stage.steps = Array(stage.steps.dropFirst())
+                    stage.run = nil
+                } else if let run = answers.first(where: { $0.state == .failed }) {
+                    return .failed(request.replica, reason: "\(step) \(run.reason)", output: run.output)
+                } else if !available.contains(request.node) {
+                    messages[name] =
+                        "waiting for node \(request.node), which was asked to run \(step) and is unreachable"
+                } else {
+                    let attempt = answers.first.map { $0.attempt > 1 ? " (attempt \($0.attempt))" : "" }
+                    messages[name] = attempt.map { "running \(step)\($0)" } ?? "starting \(step)"
+                }
+                next.rollout?.stages[name] = stage
+            } else if let obstacle = desired.obstacle(to: name, status: status) {
+                messages[name] = obstacle
+            } else if let step = stage.steps.first {
+                let replicas = desired.assignment.entries.filter { $0.slot.service == name }
+                if let (replica, node) = replicas.first(where: { available.contains($0.node) }) {
+                    next.rollout?.stages[name]?.run = .init(
+                        id: "\(nonce) \(name) \(step)",
+                        replica: replica,
+                        node: node
+                    )
+                } else if replicas.isEmpty {
+                    next.rollout?.stages[name] = nil
+                } else {
+                    messages[name] = "waiting for node \(replicas[0].node), to run \(desired.describeStep(of: name))"
+                }
+            } else {
+                next.rollout?.stages[name] = nil
+            }
+        }
+        return next == desired ? .wait(messages) : .advance(next, finished: finished)
+    }
+
+    /// Whether a run that the rollout waits for is in progress on a reachable node. Such a run has its own time limit.
+    func isBusy(_ desired: DesiredApp) -> Bool {
+        runs.contains { run in
+            run.state == .running && available.contains(run.node)
+                && desired.rollout?.stages[run.replica.service]?.run != nil
+        }
+    }
+}
+
+extension DesiredApp {
+    /// Names the next step of a staged service: `the job`, or `pre_start step 2 (./manage.py migrate)`.
+    func describeStep(of name: String) -> String {
+        guard let service = app.service(named: name), let index = rollout?.stages[name]?.steps.first,
+            service.preStart.indices.contains(index)
+        else { return "the job" }
+        let command = service.preStart[index].command.joined(separator: " ").split(whereSeparator: \.isWhitespace)
+            .joined(separator: " ")
+        return "pre_start step \(index + 1) (\(command.count > 40 ? command.prefix(40) + "…" : command))"
+    }
+}
