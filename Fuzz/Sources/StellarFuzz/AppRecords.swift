@@ -29,6 +29,7 @@
     )
     let desired = try? records.merged()
     _ = desired?.slots(on: "a")
+    _ = desired.map(StagePlanner(runs: [], available: ["a"], status: { _ in nil }, nonce: "").verdict)
     for case let record? in entries.map({ $0.value.flatMap { PendingCommand.Record($0) } }) {
         _ = record.command.summary(given: desired)
         _ = record.command.imagesToResolve(in: desired)

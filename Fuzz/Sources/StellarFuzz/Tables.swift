@@ -15,6 +15,7 @@
         require(again != nil, "a row that was written can be read")
     }
     check(Tables.replicas)
+    check(Tables.jobRuns)
     check(Tables.volumes)
     check(Tables.nodeNetwork)
     check(Tables.subnets)

@@ -200,7 +200,7 @@ import Testing
             (#""process":{"user":1000}"#, "process.user", ["1000"]),
             (#""stop_grace_period":"5""#, "stop_grace_period", [#""5""#, #""30s""#, #""1m30s""#, #""5s""#]),
             (#""restart":{"retries":3}"#, "restart.retries", [#""max_retries""#]),
-            (#""depends_on":["y"]"#, "depends_on", ["not a field of a service", "wait"]),
+            (#""depends_on":["y"]"#, "depends_on", [#"there is no service "y""#]),
             (#""endpoints":[{"service":"x","port":"80"}]"#, "endpoints[0].port", [#""80""#]),
             (#""endpoints":[{"service":"x"}]"#, "endpoints[0].port", ["1-65535"]),
             (#""endpoints":[{"port":1}]"#, "endpoints[0].service", ["missing"]),
