@@ -18,7 +18,7 @@ if "--help" in sys.argv:
 
 # Shorter than the delay of the replica's restart.
 WATCHED_SECONDS = 1.1
-QUERY = b"\0\1\1\0\0\1\0\0\0\0\0\0\6victim\4main\7stellar\0\0\1\0\1"
+QUERY = b"\0\1\1\0\0\1\0\0\0\0\0\0\5tasks\6victim\4main\7stellar\0\0\1\0\1"
 
 
 def visit():

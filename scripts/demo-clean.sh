@@ -96,10 +96,10 @@ delete_network() {
     if [ "$(recall ip_forward)" = 0 ]; then echo 0 > /proc/sys/net/ipv4/ip_forward; fi
 }
 
-# The proxy goes on without the daemon, and ends with the last app that needs it; this is for a daemon that was killed.
-stop_proxy() {
+# The proxy and the nameserver keep running if the daemon was killed.
+stop_helpers() {
     local file id start
-    for file in "$run"/state/proxy/*.pid; do
+    for file in "$run"/state/proxy/*.pid "$run"/state/nameserver/pid; do
         read -r id start 2> /dev/null < "$file" || continue
         [ "$(start_time "$id")" != "$start" ] || kill "$id"
     done
@@ -107,7 +107,7 @@ stop_proxy() {
 
 delete_apps
 stop stellar
-stop_proxy
+stop_helpers
 delete_containers
 kill_containers
 delete_network

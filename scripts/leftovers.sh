@@ -3,8 +3,8 @@
 # one thing a line, sorted. Run it before and after, and compare: `diff before after` is empty if nothing leaked.
 #
 # Images and their content stay on purpose (they are the cache for the next create) and are not listed; unfinished downloads
-# and leases are. The bridge and its address belong to the node and are not listed. Routes, tunnels and firewall rules are
-# listed; they stay the same while the cluster has the same nodes.
+# and leases are. The bridge, the nameserver and the service addresses belong to the node and are not listed. Routes, tunnels
+# and firewall rules are listed; they stay the same while the cluster has the same nodes.
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -27,7 +27,7 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     # Caddy has the directory open instead of naming it in its arguments.
     find /proc/[0-9]*/fd/4 -maxdepth 0 -lname "$state/proxy" -printf 'caddy\n' 2> /dev/null | each proxy
 
-    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|lock|leases|closed-interfaces)$' | each file
+    find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|lock|leases|closed-interfaces|nameserver/[^/]*)$' | each file
     find "$data/containers" "$data/tmp" -mindepth 1 2> /dev/null | each file
     awk '{print $2}' /proc/mounts | grep -E "^($data|$state)(/|\$)" | each mount
 
@@ -50,7 +50,7 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
     fi
 
     if [ -f "$data/stellar.db" ] && command -v sqlite3 > /dev/null; then
-        sqlite3 "$data/stellar.db" "select bucket || '/' || key from buckets where bucket = 'stellar.v1.services.network' and key like 'ips.%'" 2> /dev/null | each ip
+        sqlite3 "$data/stellar.db" "select bucket || '/' || key from buckets where bucket = 'stellar.v1.services.network' and key like 'ips.%' and key not like '%.service:%'" 2> /dev/null | each ip
         sqlite3 "$data/stellar.db" "select count(*) from journal having count(*) > 0" 2> /dev/null | each journal
     fi
 } | sort

@@ -63,13 +63,15 @@ extension ContainerNetwork {
         case .missing, .empty:
             break
         }
-        let bridge = bridge(try requireSubnet())
+        let subnet = try requireSubnet()
+        let bridge = bridge(subnet)
         // The bridge or its address may have been removed since the last attach.
         try await noting { try await bridge.ensure() }
         // They change different interfaces, so they run side by side.
         async let loopback = networks.loopback.add(id, namespace: path, interface: "lo")
+        async let resolver: Void = redirectResolver(of: id, to: subnet.gateway ?? subnet.network)
         let (result, text) = try await networks.bridge.add(id, namespace: path, interface: Self.interface)
-        _ = try await loopback
+        _ = try await (loopback, resolver)
         guard let address = result.address(of: Self.interface) else {
             throw NetworkError(
                 .internalError,
@@ -77,6 +79,7 @@ extension ContainerNetwork {
                     + "address; \(CNIPluginPaths.remedy(networks.bridge.plugin.name))"
             )
         }
+        try await route(id, through: subnet)
         try await keep(setMACAddress(for: address.address, in: path, result: text), of: id)
         return attachment(id, address)
     }
@@ -92,7 +95,7 @@ extension ContainerNetwork {
         let random = try await RouteSession.open(namespace: namespace) { session -> [UInt8]? in
             guard let link = try session.link(named: Self.interface) else { return nil }
             // Neighbours may already have learned the random address.
-            try session.enableARPNotify(on: link)
+            try session.enable(.arpNotify, on: link)
             try session.setHardwareAddress(of: link, to: derived)
             return link.hardwareAddress
         }

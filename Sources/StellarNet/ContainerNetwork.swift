@@ -34,6 +34,8 @@ package final class ContainerNetwork: Sendable {
         var guards = NodeGuards()
         /// nil before ``ContainerNetwork/publish(_:)``: what an earlier daemon published stays.
         var forwards: [PortForward]?
+        /// nil before ``ContainerNetwork/forward(_:)``, so that the previous daemon's rules stay.
+        var services: [ServiceForward]?
         var closedInterfaces: [String] = []
         var unreachable: [IPv4Subnet] = []
         var isPrepared = false
@@ -146,6 +148,17 @@ package final class ContainerNetwork: Sendable {
         guard before != forwards, let subnet, isPrepared else { return }
         _ = try await turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
         guard let flows = StaleFlows(from: before ?? [], to: forwards) else { return }
+        try await BlockingThreads.run { try flows.end() }
+    }
+
+    /// Forwards these service addresses to their replicas, and removes the rules of all others.
+    ///
+    /// - Throws: ``NetworkError``. The next call or repair tries again.
+    package func forward(_ services: [ServiceForward]) async throws {
+        let before = place.withLock { exchange(&$0.services, with: services) }
+        guard let subnet, isPrepared else { return }
+        _ = try await turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
+        guard let flows = StaleFlows(servicesFrom: before ?? [], to: services) else { return }
         try await BlockingThreads.run { try flows.end() }
     }
 
@@ -287,6 +300,7 @@ package final class ContainerNetwork: Sendable {
             reachable: place.reachable,
             guards: place.guards,
             forwards: place.forwards,
+            services: place.services,
             closedInterfaces: place.closedInterfaces,
             unreachable: place.unreachable
         )

@@ -9,7 +9,7 @@ struct Stellar: AsyncParsableCommand {
         commandName: "stellar",
         abstract: "A cluster of container hosts without a master: the daemon of one node.",
         version: "stellar version \(StellarVersion.description)",
-        subcommands: [Server.self, Config.self, DoctorCommand.self, ProxyNamesCommand.self]
+        subcommands: [Server.self, Config.self, DoctorCommand.self, NameserverCommand.self, ProxyNamesCommand.self]
     )
 
     @Flag(name: [.customShort("D"), .long], help: "Log everything.")

@@ -368,7 +368,7 @@ struct CNIFaultTests {
         try await eventually("names are resolved", within: .seconds(60)) {
             try await host.run("cluster", "health").status == 0 ? true : nil
         }
-        let found = try await ChildProcess.check("dig", ["@\(gateway)", "+short", "+time=30", "net.main.stellar"])
+        let found = try await ChildProcess.check("dig", ["@\(gateway)", "+short", "+time=30", "net.main.0.stellar"])
         #expect(try await found == address(host) + "\n")
         try await host.sctl("apps", "delete", "net")
         try await nothingIsLeft(host, before: before)

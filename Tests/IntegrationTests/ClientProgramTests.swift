@@ -17,20 +17,23 @@ struct ClientProgramTests {
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             try await first.sctl("apps", "create", "-f", first.file("shop.json", Self.app(image)))
             let page = try await second.address(of: "shop.page.0")
+            let service = try #require(try await first.lookUp("shop.page.stellar").first)
 
             // From another node, by the short name.
-            for (command, name) in [
-                ("musl-lookup page", ""), ("getent hosts page", ""), ("nslookup page", ""), ("dig +short page", ""),
-                ("drill page", "page."), ("musl-lookup page.0", ""), ("getent ahostsv4 shop.page.stellar", ""),
+            for (command, address) in [
+                ("musl-lookup page", service), ("getent hosts page", service), ("nslookup page", service),
+                ("dig +short page", service), ("drill page | grep '^page\\.'", service),
+                ("getent ahostsv4 shop.page.stellar", service), ("musl-lookup page.0", page),
+                ("musl-lookup tasks.page", page), ("getent hosts tasks.page", page),
             ] {
                 let found = try await first.run("exec", "shop.client.0", "--", "sh", "-c", command).output
-                #expect(found.contains(page) && found.contains(name), "\(command): \(found)")
+                #expect(found.contains(address), "\(command): \(found)")
             }
             for command in ["dig +short -x \(page)", "drill -x \(page)", "nslookup \(page)"] {
                 let found = try await first.run("exec", "shop.client.0", "--", "sh", "-c", command).output
                 #expect(found.contains("shop.page.0.stellar"), "\(command): \(found)")
             }
-            #expect(try await first.sctl("nameserver", "lookup", "--app", "shop", "page").contains(page))
+            #expect(try await first.sctl("nameserver", "lookup", "--app", "shop", "page").contains(service))
             #expect(try await first.run("nameserver", "lookup", "page").status == 4)
             for command in ["musl-lookup nobody", "getent hosts nobody"] {
                 #expect(

@@ -47,7 +47,7 @@ struct HealthTests {
                     ? true : nil
             }
             // Its own name leads to it all the same.
-            #expect(try await second.lookUp("shop.web.stellar").isEmpty)
+            #expect(try await second.lookUp("tasks.shop.web.stellar").isEmpty)
             #expect(try await second.lookUp("shop.web.0.stellar").count == 1)
             #expect(try await first.sctl("apps", "list").contains("running, 2 starting"))
 
@@ -55,24 +55,24 @@ struct HealthTests {
             let address = try await one.address(of: "shop.web.0")
             for node in cluster.nodes {
                 try await eventually("\(node.name) knows the healthy one") {
-                    try await node.lookUp("shop.web.stellar") == [address] ? true : nil
+                    try await node.lookUp("tasks.shop.web.stellar") == [address] ? true : nil
                 }
             }
             try await set(other, "shop.web.1", "touch")
             try await eventually("both get requests") {
-                try await first.lookUp("shop.web.stellar").count == 2 ? true : nil
+                try await first.lookUp("tasks.shop.web.stellar").count == 2 ? true : nil
             }
 
             // A daemon that comes back has not forgotten.
             one.kill()
             try await one.start()
             try await eventually("it gets requests again") {
-                try await one.lookUp("shop.web.stellar").contains(address) ? true : nil
+                try await one.lookUp("tasks.shop.web.stellar").contains(address) ? true : nil
             }
 
             try await set(one, "shop.web.0", "rm")
             try await eventually("it gets no requests") {
-                try await other.lookUp("shop.web.stellar").contains(address) ? nil : true
+                try await other.lookUp("tasks.shop.web.stellar").contains(address) ? nil : true
             }
             try await eventually("it is restarted") {
                 let text = try await second.sctl("apps", "inspect", "shop")
@@ -118,7 +118,7 @@ struct HealthTests {
             )
             try await node.sctl("apps", "create", "-f", try file(#""health_check": {"type": "none"}"#))
             #expect(try await health(node).isEmpty)
-            #expect(try await node.lookUp("shop.web.stellar").count == 2)
+            #expect(try await node.lookUp("tasks.shop.web.stellar").count == 2)
             #expect(try await tasks(node) == before)
         }
     }

@@ -69,12 +69,18 @@ struct ReadmeTests {
     /// The names resolve to the address, and redis responds there.
     private func resolvesByName(_ host: StellarHost, address: String) async throws {
         let gateway = try await gateway(of: host)
-        for name in ["example.redis.0.stellar", "example.redis.stellar", "EXAMPLE.Redis.stellar"] {
+        for name in ["example.redis.0.stellar", "tasks.example.redis.stellar", "Tasks.EXAMPLE.Redis.stellar"] {
             let found = try await ChildProcess.check("dig", ["+short", "+time=20", "@\(gateway)", name])
             #expect(found == "\(address)\n", "\(name)")
         }
-        try await eventually("redis responds") {
-            try await ChildProcess.run("redis-cli", ["-h", address, "ping"]).output == "PONG\n" ? true : nil
+        let service = try await ChildProcess.check(
+            "dig",
+            ["+short", "+time=20", "@\(gateway)", "example.redis.stellar"]
+        )
+        for address in [address, String(service.dropLast())] {
+            try await eventually("redis responds at \(address)") {
+                try await ChildProcess.run("redis-cli", ["-h", address, "ping"]).output == "PONG\n" ? true : nil
+            }
         }
     }
 

@@ -26,8 +26,9 @@ private let servers = [DNSUpstream(host: "10.0.0.1"), DNSUpstream(host: "10.0.0.
     require(response.body.count <= input.count, "a response is no longer than its bytes")
 }
 
-/// A query of a client, and a response of an upstream server.
+/// A query of a client, a response of an upstream server, and the log of a zone.
 @Sendable func fuzzDNS(_ input: [UInt8]) {
+    LiveZone().update(with: ZoneChange.decode(lines: input[...]))
     if let message = try? DNSMessage(input) {
         for record in message.answers { _ = try? message.expandedData(of: record) }
     }

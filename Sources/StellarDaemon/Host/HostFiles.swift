@@ -130,12 +130,16 @@ struct HostFiles: FilesPort {
     }
 
     /// The container's own names lead to its address, as other containers see it.
+    ///
+    /// For a replica, these include its service's names, so that a health check that uses them tests this replica.
     static func hosts(_ slot: Slot, address: IPv4Address?) -> String {
         let names = [slot.service.hostname, slot.id.description].compactMap(\.self).joined(separator: " ")
         let extra = slot.service.extraHosts.map { "\($0.address) \($0.name)\n" }.joined()
+        let isReplica = !slot.id.isTemporary && !slot.service.extraHosts.contains { $0.name == slot.id.service }
+        let aliases = isReplica ? " \(slot.id.service) \(slot.id.serviceDNSName)" : ""
         return """
             127.0.0.1 localhost.localdomain localhost
-            \(address ?? IPv4Address(127, 0, 0, 1)) \(names)
+            \(address ?? IPv4Address(127, 0, 0, 1)) \(names)\(aliases)
             ::1 localhost ip6-localhost ip6-loopback
             fe00::0 ip6-localnet
             ff00::0 ip6-mcastprefix

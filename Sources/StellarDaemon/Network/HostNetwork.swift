@@ -6,6 +6,7 @@ import StellarNet
 struct HostNetwork: NetworkPort {
     var network: ContainerNetwork
     var nodeNetwork: NodeNetwork
+    var services: ServiceAddresses
 
     func namespacePath(_ id: ContainerID) -> String { network.namespacePath(id.description) }
 
@@ -16,7 +17,10 @@ struct HostNetwork: NetworkPort {
     func attach(_ id: ContainerID, loopbackOnly: Bool) async throws -> IPv4Address? {
         // No container starts on a subnet that may be another node's.
         if !loopbackOnly { try await nodeNetwork.confirmedSubnet() }
-        return try await network.attach(id.description, loopbackOnly: loopbackOnly).address
+        async let attachment = network.attach(id.description, loopbackOnly: loopbackOnly)
+        // The process may resolve the names of its app as soon as it starts.
+        if !loopbackOnly { await services.update() }
+        return try await attachment.address
     }
 
     func isAttached(_ id: ContainerID) async throws -> Bool {

@@ -1,49 +1,133 @@
+import Glibc
+import Logging
 import StellarCore
 import StellarNet
-import Synchronization
+import StellarState
+import StellarSystem
 
-/// The nameserver on the gateway of the node's subnet; it follows when the subnet changes.
-final class NodeNameserver: Sendable {
-    private let make: @Sendable (_ subnet: IPv4Subnet, _ gateway: IPv4Address) -> Nameserver
-    private let current = Mutex<(nameserver: Nameserver, subnet: IPv4Subnet)?>(nil)
-    private let started: AsyncStream<Nameserver>
-    private let starts: AsyncStream<Nameserver>.Continuation
+/// Supervises the node's ``NameserverProcess``, and writes the zone for it. The process keeps running when the daemon stops.
+actor NodeNameserver {
+    /// How often the process is checked.
+    private static let period = Duration.seconds(2)
+    /// How long the process may take to start or to exit. It needs some milliseconds on an idle host.
+    private static let processLimit = Duration.seconds(10)
+    private static let pollInterval = Duration.milliseconds(5)
 
-    init(make: @escaping @Sendable (_ subnet: IPv4Subnet, _ gateway: IPv4Address) -> Nameserver) {
-        self.make = make
-        (started, starts) = AsyncStream.makeStream()
+    private let files: NameserverFiles
+    private let zone: LiveZone
+    private let settings: @Sendable (IPv4Subnet) -> NameserverSettings
+    private let controller: Controller
+    private let clock: HostClock
+    private let logger: Logger
+    private let turn = KeyedLock<Int>()
+
+    /// The settings for the node's subnet, and a resolver with the same settings for ``ask(_:type:app:)``.
+    private var current: (settings: NameserverSettings, resolver: Nameserver)?
+    private var isZoneComplete = false
+    /// Replaced processes that have yet to exit.
+    private var retired: [DetachedProcess] = []
+
+    init(
+        stateDirectory: String,
+        zone: LiveZone,
+        clock: HostClock,
+        logger: Logger,
+        settings: @escaping @Sendable (IPv4Subnet) -> NameserverSettings
+    ) {
+        files = NameserverFiles(directory: "\(stateDirectory)/nameserver")
+        controller = Controller(failure: "cannot serve DNS", interval: Self.period, clock: clock, logger: logger)
+        self.zone = zone
+        self.clock = clock
+        self.logger = logger
+        self.settings = settings
     }
 
-    /// Why the nameserver does not serve; nil when it does, and before the node has a subnet.
-    var problem: String? { current.withLock { $0?.nameserver.problem } }
+    /// Why containers cannot resolve names; empty if they can, and before the node has a subnet.
+    nonisolated var problems: [String] { controller.problems }
 
-    /// Resolves a name as a container of the app does; nil: as the host.
+    /// Resolves a name as a container of `app` does, or as the host does if `app` is nil.
     ///
     /// - Throws: ``NetworkError``.
     func ask(_ name: String, type: String, app: String?) async throws -> NameserverAnswer {
-        guard let nameserver = current.withLock({ $0?.nameserver }) else {
-            throw NetworkError(.unavailable, "this node has no subnet yet, so no nameserver")
-        }
-        return try await nameserver.ask(name, type: type, app: app)
+        guard let current else { throw NetworkError(.unavailable, "this node has no subnet yet, so no nameserver") }
+        if let problem = problems.first { throw NetworkError(.unavailable, problem) }
+        return try await current.resolver.ask(name, type: type, app: app)
     }
 
-    /// Serves on the subnet's gateway, and on no other address. Where it cannot bind, ``run()`` retries.
+    /// Serves on the subnet's gateway. If that fails, ``run()`` retries.
     func use(_ subnet: IPv4Subnet) async {
-        guard current.withLock({ $0?.subnet }) != subnet, let gateway = subnet.gateway else { return }
-        let new = make(subnet, gateway)
-        let old = current.withLock { current in
-            defer { current = (new, subnet) }
-            return current?.nameserver
-        }
-        await old?.stop()
-        _ = try? await new.start()
-        starts.yield(new)
+        guard current?.settings.subnet != subnet else { return }
+        let settings = settings(subnet)
+        current = (settings, settings.nameserver(zone: zone, logger: logger))
+        await controller.attempt { try await self.check() }
     }
 
-    /// Serves until the task is cancelled.
+    /// Hands the zone to the process. Call it once the zone is complete: until then, the previous daemon's zone is served.
+    func publishZone() {
+        guard !isZoneComplete else { return }
+        isZoneComplete = true
+        // The next check reports an error.
+        try? zone.keepLog(at: files.zone)
+    }
+
+    /// Restarts the process whenever it has exited, until the task is cancelled.
     func run() async {
-        await withDiscardingTaskGroup { group in
-            for await nameserver in started { group.addTask { await nameserver.run() } }
+        await controller.run(waitsFirst: true) { try await check() }
+    }
+
+    /// Ends the process, and waits until its port is free.
+    func stop() async {
+        guard let process = files.process else { return }
+        unlink(files.pid)
+        for process in retired + [process] {
+            process.signal(SIGTERM)
+            try? await wait { !process.isRunning }
         }
+    }
+
+    private func check() async throws {
+        try await turn.withUncancelledLock(0) { try await self.checkInTurn() }
+    }
+
+    private func checkInTurn() async throws {
+        retired.removeAll { !$0.isRunning }
+        guard let current else { return }
+        let arguments = ["nameserver", "--directory", files.directory, "--settings", try current.settings.json()]
+        if !isRunning(with: arguments) { try await start(arguments) }
+        if isZoneComplete { try zone.keepLog(at: files.zone) }
+        if let reason = ProcFile.read(files.status), !reason.isEmpty { throw NetworkError(.unavailable, reason) }
+    }
+
+    /// False after an upgrade, too, because an older binary may not understand the zone.
+    private func isRunning(with arguments: [String]) -> Bool {
+        guard let process = files.process, process.isRunning else { return false }
+        let isOlder =
+            Disk.isReplaced(Disk.linkTarget("/proc/\(process.pid)/exe"))
+            && !Disk.isReplaced(Disk.linkTarget("/proc/self/exe"))
+        return !isOlder && ProcFile.commandLine(of: process.pid) == [Disk.ownProgram] + arguments
+    }
+
+    /// Starts a process. An earlier one serves until the new one has the port, and then exits by itself.
+    private func start(_ arguments: [String]) async throws {
+        try Disk.makeDirectory(files.directory, mode: 0o700)
+        if isZoneComplete { try zone.keepLog(at: files.zone) }
+        for file in [files.status, files.output] { unlink(file) }
+        let process = try DetachedProcess.start(Disk.ownProgram, arguments, environment: [:], log: files.output)
+        // If the pid file is not written, the new process is the one that exits.
+        retired.append(process)
+        try await wait { access(files.status, F_OK) == 0 || !process.isRunning }
+        guard process.isRunning else {
+            let output = ProcFile.read(files.output)?.split(separator: "\n").first ?? "no error message"
+            throw NetworkError(.unavailable, "the nameserver exited: \(output)")
+        }
+        let earlier = files.process
+        try Disk.replace(files.pid, with: process.description)
+        retired = retired.filter { $0 != process } + [earlier].compactMap(\.self)
+    }
+
+    /// Returns when `isDone` is true, or after ``processLimit``.
+    private func wait(until isDone: () -> Bool) async throws {
+        let end = clock.now + Self.processLimit
+        while !isDone(), clock.now < end { try await clock.sleep(for: Self.pollInterval) }
     }
 }

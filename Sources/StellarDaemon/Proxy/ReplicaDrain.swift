@@ -13,11 +13,11 @@ package protocol DrainEnvironment: Sendable {
     func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String>
     /// Sends a request to the given nodes in parallel, and waits up to `limit` for them. Failures are ignored.
     func send(_ request: PeerNodeDrainRequest, to nodes: [NodeView], limit: Duration) async
-    /// Updates this node's published ports, then waits up to `timeout` for its proxy's requests to `targets`.
+    /// Updates this node's published ports and service addresses, then waits up to `timeout` for its proxy's requests to `targets`.
     func finishRequests(to targets: Set<ProxyTarget>, within timeout: Duration) async
 }
 
-/// Removes a replica from DNS, the proxies and the published ports of all nodes before it stops.
+/// Removes a replica from DNS, the proxies, the published ports and the service addresses of all nodes before it stops.
 package struct ReplicaDrain: Sendable {
     private let node: String
     private let cache: LiveAppCache
@@ -33,7 +33,7 @@ package struct ReplicaDrain: Sendable {
     private static let recently = Duration.seconds(60)
     /// The timeout for probing such a node. If only its daemon is down, it refuses the connection immediately.
     private static let quickLimit = Duration.milliseconds(500)
-    /// Time for a client that has just resolved the service's name to connect and get its response.
+    /// Time for a client that has just connected through the service's name to get its response.
     private static let nameGrace = Duration.milliseconds(250)
 
     package init(
@@ -90,34 +90,5 @@ package struct ReplicaDrain: Sendable {
         let timeout = min(requested ?? Service.defaultDrainTimeout, Service.maximumDrainTimeout)
         directory.setEnding(id, on: request.node, pid: request.pid, after: timeout, now: clock.now)
         await environment.finishRequests(to: Set(request.addresses.compactMap { ProxyTarget($0) }), within: timeout)
-    }
-}
-
-/// The parts of the daemon that route traffic to replicas: the proxy and the published ports.
-struct NodeTraffic: DrainEnvironment {
-    var cluster: ClusterOperations
-    var cache: LiveAppCache
-    var directory: ServiceDirectory
-    var proxy: NodeProxy
-    var ports: NodePorts
-    var clock: HostClock
-
-    var replicaDrain: ReplicaDrain {
-        ReplicaDrain(node: cluster.own.id, cache: cache, directory: directory, environment: self, clock: clock)
-    }
-
-    func nodes() async -> [NodeView] { await cluster.nodes() }
-
-    func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String> {
-        await cluster.clients.responding(nodes, limit: limit)
-    }
-
-    func send(_ request: PeerNodeDrainRequest, to nodes: [NodeView], limit: Duration) async {
-        _ = await cluster.clients.call(nodes, limit: limit) { try await $0.peerNode.drain(request) }
-    }
-
-    func finishRequests(to targets: Set<ProxyTarget>, within timeout: Duration) async {
-        await ports.update()
-        await proxy.drained(targets, within: timeout)
     }
 }

@@ -50,7 +50,8 @@ extension DaemonParts {
             RecordService(directory: directory),
             NetworkKeeper(network: network.nodeNetwork),
             ProxyKeeper(proxy: traffic.proxy), MessageService(bus: bus, cluster: operations),
-            PortKeeper(ports: traffic.ports), runtime.guards, MemoryService(),
+            PortKeeper(ports: traffic.ports), ServiceAddressKeeper(addresses: traffic.services), runtime.guards,
+            MemoryService(),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),
             StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust), api,
         ]

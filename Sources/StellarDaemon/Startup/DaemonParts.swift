@@ -33,6 +33,7 @@ struct DaemonParts: Sendable {
             directory: disk.directory,
             proxy: proxy(context, disk, cache, operations),
             ports: ports(context, disk, network, cache),
+            services: serviceAddresses(context, disk: disk, network: network, cache: cache),
             clock: context.clock
         )
         let leases = try cluster.leases(context, disk, operations)
@@ -74,6 +75,25 @@ struct DaemonParts: Sendable {
         )
         context.problems.register(.node) { await ports.problems }
         return ports
+    }
+
+    private static func serviceAddresses(
+        _ context: DaemonContext,
+        disk: StoreArea,
+        network: NetworkArea,
+        cache: LiveAppCache
+    ) -> ServiceAddresses {
+        let addresses = ServiceAddresses(
+            cache: cache,
+            directory: disk.directory,
+            allocator: disk.addresses,
+            network: network.network,
+            nameserver: network.nameserver,
+            clock: context.clock,
+            logger: context.logger("network")
+        )
+        context.problems.register(.node) { addresses.problems }
+        return addresses
     }
 
     private static func proxyParts(_ configuration: DaemonConfiguration) -> ProxyParts {

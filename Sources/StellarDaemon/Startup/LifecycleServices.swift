@@ -168,6 +168,15 @@ struct PortKeeper: Service {
     }
 }
 
+/// Forwards service addresses to the serving replicas. The rules stay when the daemon stops.
+struct ServiceAddressKeeper: Service {
+    var addresses: ServiceAddresses
+
+    func run() async throws {
+        await cancelWhenGracefulShutdown { await addresses.run() }
+    }
+}
+
 /// Keeps the proxy running, with what it needs to know of replicas. It goes on when the daemon stops.
 struct ProxyKeeper: Service {
     var proxy: NodeProxy
@@ -177,8 +186,8 @@ struct ProxyKeeper: Service {
     }
 }
 
-/// Keeps the node's subnet, the routes to the other nodes' containers, and the nameserver, until the daemon stops. Subnet and
-/// routes stay on the host.
+/// Keeps the node's subnet, the routes to the other nodes' containers, and the nameserver, until the daemon stops. All three
+/// stay on the host.
 struct NetworkKeeper: Service {
     var network: NodeNetwork
 

@@ -44,7 +44,9 @@ struct NetworkArea: Sendable {
             logger: context.logger("network")
         )
         await disk.addresses.beforeAllocating { try await nodeNetwork.confirmedSubnet() }
-        context.problems.register(.containers) { [network.problem, nameserver.problem].compactMap { $0 } }
+        context.problems.register(.containers) { [network.problem].compactMap { $0 } + nameserver.problems }
+        // The nameserver outlives the daemon only if a container needs it.
+        context.resources.add { if (try? await network.attachedIDs().isEmpty) == true { await nameserver.stop() } }
         context.problems.register(.node) { await nodeNetwork.problems() }
         return NetworkArea(
             network: network,
@@ -150,23 +152,12 @@ struct NetworkArea: Sendable {
     private static func nameserver(_ disk: StoreArea, _ context: DaemonContext) throws -> NodeNameserver {
         let configuration = context.configuration
         let others = try configuration.nameserverClients.map { try IPv4Subnet.parse($0) }
-        let (upstreams, logger) = (try upstreams(configuration, disk.store), context.logger("nameserver"))
-        let (zone, owners) = (disk.directory.zone, disk.addresses.owners)
-        return NodeNameserver { subnet, gateway in
-            let resolvers = HostResolvers(excluding: gateway)
-            return Nameserver(
-                NameserverConfiguration(
-                    address: gateway,
-                    clients: NameserverConfiguration.clients(of: subnet) + others,
-                    domain: configuration.domain
-                ),
-                NameserverSources(zone: zone, app: { owners.app(at: $0) }) {
-                    let host = resolvers.current()
-                    let upstreams = upstreams.filter { $0.host != gateway.description }
-                    return upstreams.isEmpty ? host : HostResolution(servers: upstreams, domains: host.domains)
-                },
-                logger: logger
-            )
-        }
+        let upstreams = try upstreams(configuration, disk.store).map(\.description)
+        return NodeNameserver(
+            stateDirectory: configuration.stateDirectory,
+            zone: disk.directory.zone,
+            clock: context.clock,
+            logger: context.logger("nameserver")
+        ) { NameserverSettings(subnet: $0, clients: others, domain: configuration.domain, upstreams: upstreams) }
     }
 }

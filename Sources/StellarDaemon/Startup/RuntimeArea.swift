@@ -35,7 +35,7 @@ struct RuntimeArea: Sendable {
         let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
         let port = port(context, runtime: runtime, volumes: volumes)
         let guards = ContainerGuards(context, disk, network.network, cache)
-        let runner = runner(configuration, port, network, guards, freezer: volumes.freezer)
+        let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: volumes.freezer)
         let plane = controlPlane(
             context,
             disk,
@@ -79,11 +79,12 @@ struct RuntimeArea: Sendable {
         _ port: ContainerdPort,
         _ network: NetworkArea,
         _ guards: ContainerGuards,
+        services: ServiceAddresses,
         freezer: ContainerFreezer
     ) -> SlotRunner {
         SlotRunner(
             runtime: port,
-            network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork),
+            network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork, services: services),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),
             probes: HostProbes(runtime: port.runtime, freezer: freezer),

@@ -28,8 +28,13 @@ package struct ContainerFirewall: Sendable, Hashable {
 extension ContainerNetwork {
     /// Replaces the rules in a container's namespace, in one step.
     package func apply(_ firewall: ContainerFirewall, to id: String) async throws {
+        try await restoreRules(firewall.text, in: id)
+    }
+
+    /// Replaces the tables that `text` names in a container's namespace.
+    func restoreRules(_ text: String, in id: String) async throws {
         let program = try await BlockingThreads.run { try HostPrograms.requireIptables() + "-restore" }
-        try await run([program, "--wait=5"], in: id, input: firewall.text)
+        try await run([program, "--wait=5"], in: id, input: text)
     }
 
     /// Gives new interfaces of a container no IPv6: neighbours would reach their link-local addresses. Loopback keeps it.

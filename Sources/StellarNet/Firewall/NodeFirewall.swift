@@ -26,7 +26,8 @@ import StellarCore
 ///     -A STELLAR-stellar0 -s 172.16.0.0/21 -o stellar0 -j ACCEPT
 ///     -A STELLAR-stellar0 -o stellar0 -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
 ///
-/// The other rules are in `NodeFirewall+Ports.swift`, `NodeFirewall+Filter.swift` and `NodeGuards.swift`.
+/// The other rules are in `NodeFirewall+Ports.swift`, `NodeFirewall+Filter.swift`, `NodeGuards.swift` and
+/// `ServiceForward.swift`.
 ///
 /// ## Design
 /// The bridge's name is in the chain's name, so two daemons on one host have rules of their own. It is a pure function from the
@@ -43,6 +44,8 @@ struct NodeFirewall: Sendable, Hashable {
     var guards = NodeGuards()
     /// The published ports; nil leaves their rules as they are.
     var forwards: [PortForward]?
+    /// The service addresses; nil leaves their rules as they are.
+    var services: [ServiceForward]?
     /// The interfaces that did not forward packets until Stellar enabled IP forwarding.
     var closedInterfaces: [String] = []
     /// The subnets of nodes whose machines are down.
@@ -64,7 +67,9 @@ struct NodeFirewall: Sendable, Hashable {
     private var containers: [IPv4Subnet] { IPv4Subnet.merged(reachable + [subnet]) }
 
     private var masquerade: [String] {
-        hairpin + containers.map { "-d \($0) -j ACCEPT" } + ["-d \(Self.multicast) -j ACCEPT", "-j MASQUERADE"]
+        [serviceExemption] + hairpin + containers.map { "-d \($0) -j ACCEPT" } + [
+            "-d \(Self.multicast) -j ACCEPT", "-j MASQUERADE",
+        ]
     }
 
     private var forwarding: [String] {
@@ -78,7 +83,9 @@ struct NodeFirewall: Sendable, Hashable {
 
     /// The changes from the present rules to the wanted ones; none where they are equal.
     func changes(from saved: FirewallTables) -> [Change] {
-        let ports = (portGuards + [dnsChain, forwardChain, unreachableChain]).flatMap { $0.steps(from: saved.filter) }
+        let unserved = services.map { [unservedChain($0)] } ?? []
+        let filters = portGuards + [dnsChain, forwardChain, unreachableChain] + unserved
+        let ports = filters.flatMap { $0.steps(from: saved.filter) }
         let sizes = FirewallChain(name: chain, rules: segmentSizes, jumps: [.init(builtin: "FORWARD")])
         let mangle = sizes.steps(from: saved.mangle)
         let drops = ([sourceGuard] + (forwards == nil ? [] : [loopbackGuard])).flatMap { $0.steps(from: saved.mangle) }
@@ -97,6 +104,7 @@ struct NodeFirewall: Sendable, Hashable {
         let leaving = FirewallChain.Jump(builtin: "POSTROUTING", condition: "-s \(subnet)", position: 1)
         var nat = FirewallChain(name: chain, rules: masquerade, jumps: [leaving]).steps(from: saved.nat)
         nat += forwards.map { portChains($0).flatMap { $0.steps(from: saved.nat) } } ?? []
+        nat += services.map { serviceChains($0).flatMap { $0.steps(from: saved.nat) } } ?? []
         if !nat.isEmpty { sections.append(Self.section("nat", nat)) }
         if saved.filter.forwardsOnlyWhatIsAllowed {
             let last = saved.filter.catchAll(of: "FORWARD")
@@ -109,7 +117,8 @@ struct NodeFirewall: Sendable, Hashable {
 
     /// The steps that remove all rules; nil where there are none.
     func removal(from saved: FirewallTables) -> String? {
-        let names = [""] + ["own", "api", "pub", "src", "lo", "wg", "dns", "fwd", "out"].map { "-\($0)" }
+        let names =
+            [""] + ["own", "api", "pub", "src", "lo", "wg", "dns", "fwd", "out", "svc", "self"].map { "-\($0)" }
         let tables = [("nat", saved.nat), ("filter", saved.filter), ("mangle", saved.mangle)]
         let sections = tables.compactMap { name, table -> String? in
             let steps = names.flatMap { FirewallChain.removal(of: chain + $0, from: table) }

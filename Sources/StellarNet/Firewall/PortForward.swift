@@ -12,10 +12,17 @@ package struct PortForward: Sendable, Hashable {
         (self.port, self.targets) = (port, targets)
     }
 
-    /// The rules that lead to the containers.
+    /// The match that gives a target its share of the connections that earlier rules left over.
     ///
-    /// Of n containers the first gets each n-th connection, the second each (n-1)-th of the others, and so on: all get the
+    /// The first of n targets gets every n-th connection, the second every (n-1)-th of the rest, and so on, so all get the
     /// same number (iptables-extensions(8), statistic).
+    ///
+    /// - Parameter remaining: The number of targets from this one to the last.
+    static func turn(among remaining: Int) -> String {
+        remaining > 1 ? "-m statistic --mode nth --every \(remaining) --packet 0 " : ""
+    }
+
+    /// The rules that lead to the containers.
     var rules: [String] {
         let isMoved = port.containerPort != port.ports.lowerBound || !otherPorts.isEmpty
         let ranges = isMoved ? port.ports.map { $0...$0 } : [port.ports]
@@ -26,8 +33,7 @@ package struct PortForward: Sendable, Hashable {
             return targets.enumerated().map { index, target in
                 // Without a port the packet keeps its own.
                 let container = isOne ? ":\(otherPorts[target, default: port.containerPort] + UInt16(offset))" : ""
-                let left = targets.count - index
-                let turn = left > 1 ? "-m statistic --mode nth --every \(left) --packet 0 " : ""
+                let turn = Self.turn(among: targets.count - index)
                 return match + turn + "-j DNAT --to-destination \(target)\(container)"
             }
         }

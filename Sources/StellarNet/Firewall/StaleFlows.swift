@@ -27,6 +27,14 @@ struct StaleFlows: Hashable {
         guard includesHost || !gone.isEmpty else { return nil }
     }
 
+    /// The flows to replicas that a service address no longer leads to; nil if there are no such replicas.
+    init?(servicesFrom before: [ServiceForward], to after: [ServiceForward]) {
+        ports = [0...UInt16.max]
+        gone = Set(before.flatMap(\.targets)).subtracting(after.flatMap(\.targets))
+        includesHost = false
+        guard !gone.isEmpty else { return nil }
+    }
+
     /// Has the kernel forget them, so that it looks at the rules again; blocks.
     func end() throws {
         var session = NetlinkSession(try KernelNetlinkSocket(protocol: NETLINK_NETFILTER))

@@ -68,6 +68,26 @@ package struct AddressPool: Sendable, Hashable, Codable {
         return oldest
     }
 
+    /// Allocates a service address from the upper half of the subnet; nil if that half is full.
+    ///
+    /// The search starts at a hash of `id`. A service that is deleted and deployed again therefore usually gets its old address
+    /// back, and another service rarely gets it.
+    package mutating func allocateForService(_ id: String) -> IPv4Address? {
+        if let held = byID[id] { return held }
+        guard let last = subnet.containerAddresses?.upperBound else { return nil }
+        let count = subnet.containerAddressCount / 2
+        // FNV-1a, because Swift's own hashes differ between runs.
+        let hash = id.utf8.reduce(UInt32(2_166_136_261)) { ($0 ^ UInt32($1)) &* 16_777_619 }
+        for step in 0..<count {
+            let candidate = IPv4Address(rawValue: last.rawValue - UInt32((Int(hash) + step) % count))
+            guard byAddress[candidate] == nil else { continue }
+            freed.removeAll { $0 == candidate }
+            hold(candidate, id)
+            return candidate
+        }
+        return nil
+    }
+
     /// Records that `id` holds `address`: reads back what is stored, in any order. The same pair again is fine.
     package mutating func reserve(_ address: IPv4Address, for id: String) throws(AddressPoolError) {
         guard let range = subnet.containerAddresses, range.contains(address) else { throw .outside(address, subnet) }

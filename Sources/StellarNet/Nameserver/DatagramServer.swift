@@ -19,6 +19,8 @@ final class DatagramServer {
     private let driver: NIOLoopBoundBox<NameserverDriver>
     private var recent = RecentResponses()
     private var forwarded: [Forwarded] = []
+    /// When the current batch of datagrams was received.
+    private var batch: ContinuousClock.Instant?
 
     /// Serves until the socket is shut down.
     ///
@@ -41,12 +43,13 @@ final class DatagramServer {
     }
 
     private func respond(_ bytes: [UInt8], _ peer: DatagramSocket.Peer, _ now: ContinuousClock.Instant) -> [UInt8]? {
+        if exchange(&batch, with: now) != now { rules.sources.log?.catchUp() }
         let (client, version) = (rules.client(at: peer.address), rules.sources.zone.version)
         var isForAll = !client.isStranger
         if isForAll, let known = recent.response(to: bytes, version: version, now: now) { return known }
         let decision = rules.decide(bytes, client, overStream: false) { address in
             isForAll = false
-            return rules.sources.app(address)
+            return rules.sources.zone.app(at: address)
         }
         switch decision {
         case .drop: return nil

@@ -26,12 +26,16 @@ final class DatagramSocket: Sendable {
 
     /// Binds a socket, which ``serve(_:then:)`` closes.
     ///
-    /// - Parameter port: 0 takes a free one.
+    /// - Parameters:
+    ///   - port: 0 takes a free one.
+    ///   - takesOver: See ``NameserverConfiguration/takesOver``.
     /// - Throws: `IOError`.
-    init(_ address: IPv4Address, port: Int) throws {
+    init(_ address: IPv4Address, port: Int, takesOver: Bool = false) throws {
         let place = try SocketAddress(ipAddress: "\(address)", port: port)
         let descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw IOError(errnoCode: errno, reason: "socket") }
+        var isShared: Int32 = takesOver ? 1 : 0
+        setsockopt(descriptor, SOL_SOCKET, SO_REUSEPORT, &isShared, socklen_t(MemoryLayout<Int32>.size))
         var (bound, length) = (
             place.withSockAddr { pointer, _ in pointer.pointee }, socklen_t(MemoryLayout<sockaddr>.size)
         )
@@ -41,6 +45,8 @@ final class DatagramSocket: Sendable {
             defer { close(descriptor) }
             throw IOError(errnoCode: errno, reason: "bind")
         }
+        // If the kernel refuses, both sockets get datagrams.
+        if takesOver { _ = CStellar_prefer_second_socket(descriptor) }
         var room = Self.receiveBufferBytes
         setsockopt(descriptor, SOL_SOCKET, SO_RCVBUF, &room, socklen_t(MemoryLayout<Int32>.size))
         // The port follows the two bytes of the family (`sockaddr_in`, ip(7)).

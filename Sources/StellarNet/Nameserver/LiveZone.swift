@@ -4,13 +4,44 @@ import Synchronization
 /// The zone that a nameserver serves while others change it.
 package final class LiveZone: Sendable {
     private let zone: Mutex<Zone>
+    /// The app of each of this node's containers.
+    private let apps = Mutex<[IPv4Address: String]>([:])
+    private let log = Mutex(ZoneLogWriter())
 
     package init(_ zone: sending Zone = Zone()) {
         self.zone = Mutex(zone)
     }
 
-    /// Changes the zone. Queries wait meanwhile, so it must be fast.
-    package func change<Result: Sendable>(_ body: (inout Zone) -> Result) -> Result { zone.withLock { body(&$0) } }
+    /// Changes the zone, and appends the change to the log if there is one.
+    package func apply(_ change: ZoneChange) {
+        log.withLock { log in
+            if log.record(change) { update(with: [change]) }
+        }
+    }
+
+    /// Writes the zone to the log file at `path`, and appends all later changes. Does nothing if the file is up to date.
+    package func keepLog(at path: String) throws {
+        try log.withLock { try $0.open(path) }
+    }
+
+    /// - Parameter isComplete: Whether the changes replace the zone's contents.
+    func update(with changes: [ZoneChange], isComplete: Bool = false) {
+        for case .clients(let new) in changes { apps.withLock { $0 = new } }
+        zone.withLock { zone in
+            if isComplete { zone.replace(with: Zone()) }
+            for change in changes {
+                switch change {
+                case .records(let records, let source): zone.set(records, of: source)
+                case .services(let names, let app): zone.setServices(names, of: app)
+                case .subnets(let subnets): zone.subnets = subnets
+                case .clients: break
+                }
+            }
+        }
+    }
+
+    /// The app of the container on this node that has `address`.
+    package func app(at address: IPv4Address) -> String? { apps.withLock { $0[address] } }
 
     /// Another one after each change.
     var version: Int { zone.withLock { $0.version } }
@@ -22,16 +53,14 @@ package final class LiveZone: Sendable {
 /// What the nameserver reads for a query. All of it must be fast.
 package struct NameserverSources: Sendable {
     package var zone: LiveZone
-    /// The app of this node's container with an address.
-    package var app: @Sendable (IPv4Address) -> String?
+    /// Updates ``zone`` before a query is answered, if another process owns the zone.
+    package var log: ZoneLogReader?
     /// How the host itself resolves names.
     package var host: @Sendable () -> HostResolution
 
-    package init(
-        zone: LiveZone,
-        app: @escaping @Sendable (IPv4Address) -> String?,
-        host: @escaping @Sendable () -> HostResolution
-    ) {
-        (self.zone, self.app, self.host) = (zone, app, host)
+    package init(zone: LiveZone, log: ZoneLogReader? = nil, host: @escaping @Sendable () -> HostResolution) {
+        self.zone = zone
+        self.log = log
+        self.host = host
     }
 }

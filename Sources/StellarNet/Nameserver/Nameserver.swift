@@ -16,6 +16,9 @@ package struct NameserverConfiguration: Sendable, Hashable {
     package var clients: [IPv4Subnet]
     /// Another domain in which the cluster's names are found, such as `apps.example.com`; empty for none.
     package var domain: String
+    /// Whether to share the port with an earlier nameserver of the same user, which then gets no more datagrams. This replaces
+    /// a nameserver without losing queries.
+    package var takesOver = false
 
     package init(address: IPv4Address, port: Int = 53, clients: [IPv4Subnet] = [], domain: String = "") {
         self.address = address
@@ -43,6 +46,7 @@ package final class Nameserver: Sendable {
     private let sources: NameserverSources
     private let eventLoop: any EventLoop
     private let logger: Logger
+    private let driver: NIOLoopBoundBox<NameserverDriver>
     private let state = Mutex(State())
 
     private struct Sockets {
@@ -54,7 +58,6 @@ package final class Nameserver: Sendable {
 
     private struct State {
         var sockets: Sockets?
-        var driver: NIOLoopBoundBox<NameserverDriver>?
         var isStopped = false
         var problem: String?
     }
@@ -67,7 +70,12 @@ package final class Nameserver: Sendable {
     ) {
         self.configuration = configuration
         self.sources = sources
-        eventLoop = eventLoopGroup.next()
+        let eventLoop = eventLoopGroup.next()
+        self.eventLoop = eventLoop
+        driver = NIOLoopBoundBox.makeBoxSendingValue(
+            NameserverDriver(configuration: configuration, sources: sources, eventLoop: eventLoop),
+            eventLoop: eventLoop
+        )
         self.logger = logger
     }
 
@@ -115,12 +123,12 @@ package final class Nameserver: Sendable {
         }
     }
 
-    /// Resolves a name as a client does.
+    /// Resolves a name as a client does. The nameserver does not have to be started.
     ///
     /// - Parameters:
     ///   - type: such as `A` or `TYPE65`.
     ///   - app: the app whose container asks; nil is the host.
-    /// - Throws: ``NetworkError``: `invalidArgument` for what is no name or type, `unavailable` while it does not serve.
+    /// - Throws: ``NetworkError``: `invalidArgument` for an invalid name or type.
     package func ask(_ name: String, type: String, app: String?) async throws -> NameserverAnswer {
         guard let owner = DNSName(name) else {
             throw NetworkError(.invalidArgument, "\"\(name)\" is not a domain name")
@@ -128,11 +136,8 @@ package final class Nameserver: Sendable {
         guard let type = DNSType(text: type) else {
             throw NetworkError(.invalidArgument, "\"\(type)\" is not a record type, such as A or SRV")
         }
-        guard let driver = state.withLock({ $0.driver }) else {
-            throw NetworkError(.unavailable, problem ?? "the nameserver does not serve yet")
-        }
         let answer = eventLoop.makePromise(of: NameserverAnswer?.self)
-        eventLoop.execute { driver.value.ask(owner, type, app: app) { answer.succeed($0) } }
+        eventLoop.execute { [driver] in driver.value.ask(owner, type, app: app) { answer.succeed($0) } }
         guard let found = try await answer.futureResult.get() else {
             throw NetworkError(.internalError, "cannot decode the response")
         }
@@ -141,10 +146,7 @@ package final class Nameserver: Sendable {
 
     private func bindBoth() async throws -> Int {
         let eventLoop = eventLoop
-        let resolver = NIOLoopBoundBox.makeBoxSendingValue(
-            NameserverDriver(configuration: configuration, sources: sources, eventLoop: eventLoop),
-            eventLoop: eventLoop
-        )
+        let resolver = driver
         let connections = NIOLoopBoundBox.makeBoxSendingValue(
             ClientShares(
                 limit: StreamClientHandler.maximumConnections,
@@ -154,6 +156,7 @@ package final class Nameserver: Sendable {
         )
         let streams = ServerBootstrap(group: eventLoop)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .serverChannelOption(.socketOption(.init(rawValue: SO_REUSEPORT)), value: configuration.takesOver ? 1 : 0)
             .serverChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     // Waits before the next accept when no descriptor is left.
@@ -169,7 +172,7 @@ package final class Nameserver: Sendable {
             }
         let host = configuration.address.description
         let datagrams = try await bind("udp", configuration.port) {
-            try DatagramSocket(configuration.address, port: configuration.port)
+            try DatagramSocket(configuration.address, port: configuration.port, takesOver: configuration.takesOver)
         }
         let closed = DatagramServer.start(datagrams, QueryRules(configuration, sources), resolver)
         let port = datagrams.port
@@ -184,7 +187,6 @@ package final class Nameserver: Sendable {
         streamChannel.closeFuture.whenComplete { _ in datagrams.shutDown() }
         let wasStopped = state.withLock { state in
             state.sockets = Sockets(streams: streamChannel, closed: closed)
-            state.driver = resolver
             return state.isStopped
         }
         if wasStopped { await stop() }

@@ -50,8 +50,9 @@ final class NameserverDriver {
 
     /// Calls `reply` with the response, now or later; never where the bytes are not a query.
     func resolve(_ bytes: [UInt8], from address: SocketAddress?, overStream: Bool, reply: @escaping ([UInt8]) -> Void) {
+        rules.sources.log?.catchUp()
         let client = rules.client(at: address.flatMap { IPv4Address($0) })
-        let decision = rules.decide(bytes, client, overStream: overStream, apps: rules.sources.app)
+        let decision = rules.decide(bytes, client, overStream: overStream, apps: rules.sources.zone.app)
         perform(decision, for: client.address, overStream: overStream, reply)
     }
 

@@ -11,7 +11,7 @@ import StellarCore
 ///   the type gives an empty response, a name that does not exist NXDOMAIN: resolvers stop at the second and go on after the
 ///   first. Both have the SOA record that says so (RFC 2308).
 /// - The same holds for the addresses of containers (`2.0.16.172.in-addr.arpa`).
-/// - Containers of an app find its services by their short names, `redis` and `redis.0`.
+/// - Containers of an app find its services by their short names, `redis`, `redis.0` and `tasks.redis`.
 /// - Any other address of a name without a dot is searched in the host's search domains only: no upstream server knows hosts
 ///   by such names.
 /// - Everything else goes to the upstream servers, if the client wants recursion.
@@ -256,7 +256,7 @@ extension DNSName {
     /// Whether ``ofService(in:)`` may find something; most names of the world end here.
     fileprivate var mayBeShort: Bool {
         let last = lastLabel
-        return last == 1 || wire[last].isDigit || wire[1] == UInt8(ascii: "_")
+        return last == 1 || wire[last].isDigit || wire[1] == UInt8(ascii: "_") || wire.starts(with: Self.tasksLabel)
     }
 
     /// Where the text of the last label begins.
@@ -269,10 +269,15 @@ extension DNSName {
         return last
     }
 
-    /// The full name of a service, or of a replica, of an app by its short one: `redis`, `redis.0`, `_site._tcp.redis`.
+    /// The full name of a service, or of a replica, of an app by its short one: `redis`, `redis.0`, `tasks.redis`,
+    /// `_site._tcp.redis`.
     func ofService(in app: String) -> DNSName? {
         let labels = labels
-        let short = labels.drop { $0.first == UInt8(ascii: "_") }
+        var short = labels.drop { $0.first == UInt8(ascii: "_") }
+        // `tasks.0` is a replica of a service named "tasks".
+        if labels.count == 2, wire.starts(with: Self.tasksLabel), !labels[1].allSatisfy(\.isDigit) {
+            short = short.dropFirst()
+        }
         guard short.count == 1 || short.count == 2 && short.last?.allSatisfy(\.isDigit) == true else {
             return nil
         }

@@ -10,11 +10,13 @@ package struct Zone: Sendable {
     static let server = DNSName(wire: [2] + Array("ns".utf8) + domain.wire)
 
     /// Whose records are replaced together.
-    package enum Source: Sendable, Hashable {
+    package enum Source: Sendable, Hashable, Codable {
         /// What people made for this name.
         case name(String)
         /// A replica on a node. While it moves, it may be on two.
         case replica(ContainerID, node: String)
+        /// This node's address for the service with this DNS name. It hides the A records of the service's replicas.
+        case service(String)
     }
 
     /// A record with its owner name.
@@ -30,6 +32,8 @@ package struct Zone: Sendable {
         fileprivate var source: Source
         var data: DNSRecordData
         var target: DNSName?
+
+        fileprivate var isOfService: Bool { if case .service = source { true } else { false } }
     }
 
     private var made: [DNSName: [Entry]] = [:]
@@ -68,15 +72,19 @@ package struct Zone: Sendable {
                 rejected.append((record, error.reason))
             }
         }
-        if case .replica(let id, _) = source { new += Self.reverse(records, id) }
+        switch source {
+        case .replica(let id, _): new += Self.reverse(records, to: id.dnsName)
+        case .service(let name): new += Self.reverse(records, to: name)
+        case .name: break
+        }
         set(new, of: source)
         return rejected
     }
 
-    /// Addresses lead to the replicas' own names.
-    private static func reverse(_ records: [Record], _ id: ContainerID) -> [Owned] {
-        guard let name = DNSName(id.dnsName) else { return [] }
-        return records.filter { $0.type == .a && $0.name == id.dnsName }.compactMap { record in
+    /// The PTR records for the addresses of `owner`.
+    private static func reverse(_ records: [Record], to owner: String) -> [Owned] {
+        guard let name = DNSName(owner) else { return [] }
+        return records.filter { $0.type == .a && $0.name == owner }.compactMap { record in
             IPv4Address(record.value).map { Owned(owner: $0.reverseName, data: DNSRecordData(.ptr, name.wire)) }
         }
     }
@@ -99,6 +107,13 @@ package struct Zone: Sendable {
         }
         if !names.isEmpty { owners[source] = names }
         version += 1
+    }
+
+    /// Replaces all contents. The version keeps growing.
+    mutating func replace(with other: Zone) {
+        let next = version + 1
+        self = other
+        version = next
     }
 
     /// Sets the names of an app's services; none where it was deleted.
@@ -125,18 +140,30 @@ package struct Zone: Sendable {
 
     /// The records of a name, also those of a wildcard that covers it (RFC 4592); nil without any.
     func entries(_ name: DNSName) -> [Entry]? {
-        if let found = made[name] ?? replicas[name] { return found }
+        if let found = made[name] { return found }
+        if let found = replicas[name] {
+            return found.contains(where: \.isOfService) ? found.filter { $0.isOfService || $0.data.type != .a } : found
+        }
+        if let service = service(listedBy: name) { return replicas[service]?.filter { !$0.isOfService }.nonEmpty }
         guard wildcards > 0, present[name] == nil else { return nil }
         var encloser = name.parent
         while encloser != .root, present[encloser] == nil { encloser = encloser.parent }
         return encloser == .root ? nil : made[encloser.wildcard]
     }
 
+    /// The service whose replicas `name` lists, if it has the form `tasks.app.service.stellar`.
+    private func service(listedBy name: DNSName) -> DNSName? {
+        guard name.wire.starts(with: DNSName.tasksLabel), name.labels.count == 4, name.isWithin(Self.domain),
+            present[name.parent] != nil
+        else { return nil }
+        return name.parent
+    }
+
     /// Whether people made records for the name.
     func isMade(_ name: DNSName) -> Bool { made[name] != nil }
 
     /// Whether a name or one below it has records, or is the name of a service.
-    func exists(_ name: DNSName) -> Bool { present[name] != nil }
+    func exists(_ name: DNSName) -> Bool { present[name] != nil || service(listedBy: name) != nil }
 
     /// Whether the name is that of a container's address.
     func hasAddress(reverse name: DNSName) -> Bool {
@@ -145,7 +172,14 @@ package struct Zone: Sendable {
     }
 }
 
+extension [Zone.Entry] {
+    fileprivate var nonEmpty: Self? { isEmpty ? nil : self }
+}
+
 extension DNSName {
+    /// In front of a service's name, this label asks for the addresses of its replicas, as in Docker Swarm.
+    static let tasksLabel: [UInt8] = [5] + Array("tasks".utf8)
+
     fileprivate var isWildcard: Bool { wire.count > 2 && wire[0] == 1 && wire[1] == UInt8(ascii: "*") }
 
     fileprivate var wildcard: DNSName { DNSName(wire: [1, UInt8(ascii: "*")] + wire) }

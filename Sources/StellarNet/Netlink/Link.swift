@@ -145,14 +145,22 @@ enum LinkRequest {
         return message
     }
 
-    /// `sysctl net.ipv4.conf.NAME.arp_notify=1`
-    static func enableARPNotify(_ index: Int32) -> NetlinkMessageBuilder {
-        // `AF_INET`, and `IPV4_DEVCONF_ARP_NOTIFY` in linux/ip.h.
-        let (family, setting) = (2, 22)
+    /// The values of `IPV4_DEVCONF_*` in linux/ip.h.
+    enum IPv4Setting: Int {
+        /// Sends a gratuitous ARP request whenever the MAC address changes.
+        case arpNotify = 22
+        /// Allows packets from and to 127.0.0.0/8.
+        case routeLocalnet = 26
+    }
+
+    /// `sysctl net.ipv4.conf.NAME.SETTING=1`
+    static func enable(_ setting: IPv4Setting, index: Int32) -> NetlinkMessageBuilder {
+        // `AF_INET`.
+        let family = 2
         var message = information(Int(RTM_NEWLINK), index: index)
         message.nested(Int(IFLA_AF_SPEC)) { families in
             families.nested(family) { inet in
-                inet.nested(Int(IFLA_INET_CONF)) { $0.attribute(setting, number: UInt32(1)) }
+                inet.nested(Int(IFLA_INET_CONF)) { $0.attribute(setting.rawValue, number: UInt32(1)) }
             }
         }
         return message

@@ -93,9 +93,8 @@ package struct RouteSession {
         try session.execute(request, "set the hardware address of \(link.name)")
     }
 
-    /// Makes the interface send a gratuitous ARP request whenever its MAC address changes.
-    mutating func enableARPNotify(on link: Link) throws {
-        try session.execute(LinkRequest.enableARPNotify(link.index), "enable arp_notify on \(link.name)")
+    mutating func enable(_ setting: LinkRequest.IPv4Setting, on link: Link) throws {
+        try session.execute(LinkRequest.enable(setting, index: link.index), "enable \(setting) on \(link.name)")
     }
 
     package mutating func setMTU(of link: Link, to bytes: UInt32) throws {

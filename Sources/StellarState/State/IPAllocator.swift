@@ -5,10 +5,10 @@ import StellarStore
 import StellarSystem
 import Synchronization
 
-/// Allocates container IP addresses from this node's subnet. An allocation is on disk before it is returned, and is not
+/// Allocates the IP addresses of containers and services from this node's subnet. An allocation is on disk before it is returned, and is not
 /// replicated.
 ///
-/// The keys match the original Stellar's: `ips.<node>.<container id>`.
+/// The keys match the original Stellar's: `ips.<node>.<container id>`. A service's id is `service:<app>.<service>`.
 package actor IPAllocator {
     private let store: any StorePort
     private let database: Database
@@ -24,12 +24,19 @@ package actor IPAllocator {
     private var confirmed: Set<String> = []
     private var waitForSubnet: (@Sendable () async throws -> Void)?
     private let lock = KeyedLock<Int>()
+    /// Yields when the node gets its subnet, or another one. It supports one reader.
+    package nonisolated let subnetChanges: AsyncStream<Void>
+    private let subnetSignal: AsyncStream<Void>.Continuation
+
+    /// No container id contains a colon.
+    private static let servicePrefix = "service:"
 
     /// Creates an allocator for the local node, whose name it takes from `store`. Allocations are kept in `database`.
     package init(store: any StorePort, database: Database) {
         self.store = store
         self.database = database
         node = store.node
+        (subnetChanges, subnetSignal) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1))
     }
 
     /// Loads the allocations from disk.
@@ -72,7 +79,41 @@ package actor IPAllocator {
             }
         }
         (pool, stored) = (new, [:])
+        subnetSignal.yield()
         return !dropped.isEmpty
+    }
+
+    /// Gives each service an address, and frees the addresses of all other services.
+    ///
+    /// - Parameter services: As `app.service`. If there are too few addresses, the last ones get none.
+    /// - Returns: The addresses by service; nil while the node has no subnet.
+    package func assign(services: [String]) async throws -> [String: IPv4Address]? {
+        try await lock.withUncancelledLock(0) { try await self.assignLocked(services) }
+    }
+
+    private func assignLocked(_ services: [String]) async throws -> [String: IPv4Address]? {
+        guard var after = pool else { return nil }
+        let wanted = Set(services.map { Self.servicePrefix + $0 })
+        let unused = allIDs.filter { $0.hasPrefix(Self.servicePrefix) && !wanted.contains($0) }
+        for id in unused { after.release(id) }
+        var addresses: [String: IPv4Address] = [:]
+        var added: [String: IPv4Address] = [:]
+        for service in services {
+            let id = Self.servicePrefix + service
+            addresses[service] = after.allocateForService(id)
+            if pool?.address(of: id) == nil { added[key(id)] = addresses[service] }
+        }
+        guard !unused.isEmpty || !added.isEmpty else { return addresses }
+        let removed = unused.map(key)
+        // Only a reboot loses a lazy write, and no client survives that.
+        try await database.write(durability: .lazy) { [added] connection in
+            for key in removed { try Buckets(connection).remove(key, in: StoreBucket.network) }
+            for (key, address) in added {
+                try Buckets(connection).set(key, in: StoreBucket.network, to: Array(address.description.utf8))
+            }
+        }
+        pool = after
+        return addresses
     }
 
     /// Returns the containers' addresses, allocating any that are missing. Waits a limited time for the node's subnet.
@@ -152,7 +193,7 @@ package actor IPAllocator {
             confirmed.insert(id)
             return
         }
-        let stale = ids(node: node).filter { $0 == id || self.address(of: $0, node: node) == address }
+        let stale = allIDs.filter { $0 == id || self.address(of: $0, node: node) == address }
         guard confirmed.isDisjoint(with: stale) else { return }
         var after = pool
         for id in stale { after?.release(id) }
@@ -176,8 +217,10 @@ package actor IPAllocator {
     /// The ids of the containers that have an address.
     package func ids(node: String) -> [String] {
         guard node == self.node else { return [] }
-        return pool?.allocations.map(\.id) ?? stored.keys.sorted()
+        return allIDs.filter { !$0.hasPrefix(Self.servicePrefix) }
     }
+
+    private var allIDs: [String] { pool?.allocations.map(\.id) ?? stored.keys.sorted() }
 
     /// Frees a container's address, if it has one.
     package func release(_ id: String, node: String) async throws {
@@ -216,6 +259,4 @@ package final class AddressOwners: Sendable {
     }
 
     package var all: [IPv4Address: ContainerID] { ids.withLock { $0 } }
-
-    package func app(at address: IPv4Address) -> String? { ids.withLock { $0[address]?.app } }
 }

@@ -219,7 +219,7 @@ package final class ServiceDirectory: Sendable {
         if state.serving[service]?.isEmpty == true { state.serving[service] = nil }
         for reader in [Reader.routes, .ports] { state.changed[reader]?.insert(service) }
         let records = replica.map { SlotRecords.all(of: id, $0, on: node) } ?? []
-        zone.change { _ = $0.set(records, of: .replica(id, node: node)) }
+        zone.apply(.records(records, of: .replica(id, node: node)))
         for listener in listeners.withLock({ $0 }) { listener.yield() }
     }
 
@@ -248,7 +248,7 @@ package final class ServiceDirectory: Sendable {
     /// app.
     package func setServices(_ names: [String], of app: String) {
         let names = names.map { ContainerID(app: app, service: $0, replica: 0).serviceDNSName }
-        zone.change { $0.setServices(names, of: app) }
+        zone.apply(.services(names, app: app))
     }
 
     // MARK: User-defined DNS records
@@ -280,7 +280,7 @@ package final class ServiceDirectory: Sendable {
     /// hosts.
     private func loadSubnets() {
         let subnets = store.subnetClaims.map(\.subnet)
-        zone.change { $0.subnets = subnets }
+        zone.apply(.subnets(subnets))
     }
 
     /// Reloads the records of a name from the store.
@@ -293,7 +293,7 @@ package final class ServiceDirectory: Sendable {
             // with older ones.
             let records = store.get(name, from: Tables.dnsRecords)
             state.userRecords[name.lowercased()] = records
-            zone.change { _ = $0.set(records ?? [], of: .name(name.lowercased())) }
+            zone.apply(.records(records ?? [], of: .name(name.lowercased())))
             return records != nil || !store.contains(name, in: Tables.dnsRecords)
         }
     }

@@ -19,8 +19,12 @@ struct HostNetworkTests {
             let address = try await node.address(of: "web.main.0")
             let gateway = try #require(try await node.gateway()).prefix { $0 != "/" }
             for transport in ["+notcp", "+tcp"] {
-                let dig = ["dig", "+short", transport, "@\(gateway)", "web.main.stellar"]
+                let dig = ["dig", "+short", transport, "@\(gateway)", "web.main.0.stellar"]
                 #expect(try await node.inNetwork(of: "web.main.0", dig).output == "\(address)\n")
+            }
+            let service = try #require(try await node.lookUp("web.main.stellar").first)
+            try await eventually("the service address works") {
+                try await node.inNetwork(of: "web.main.0", curl("\(service):8080/passwd")).status == 0 ? true : nil
             }
 
             let settings = try node.file("stellar.json", #"{"StateDir": "\#(node.stateDirectory)"}"#)
@@ -158,10 +162,10 @@ struct HostNetworkTests {
             second.kill()
             // The grace period is over when the service with a replica on each node has lost one.
             try await first.resolves("both", count: 1)
-            #expect(try await first.lookUp("web.main.stellar") == [address])
+            #expect(try await first.lookUp("tasks.web.main.stellar") == [address])
             #expect(try await first.request("http://web.test") == page)
             #expect(try await first.inside(curl("\(first.address):8080")).output == page + "\n")
-            #expect(try await first.lookUp("crash.main.stellar").count == 1)
+            #expect(try await first.lookUp("tasks.crash.main.stellar").count == 1)
             try await second.ctr("tasks", "kill", "--signal", "SIGKILL", "crash.main.0")
             try await first.resolves("crash", count: 0)
 
@@ -196,7 +200,7 @@ struct HostNetworkTests {
         // curl exits with 7 if the connection is refused, and with 28 if it times out.
         #expect(try await node.inNetwork(of: client, curl(address)).status == 7)
         #expect(try await node.inside(curl(address)).status == 7)
-        #expect(try await node.lookUp("web.main.stellar").isEmpty)
+        #expect(try await node.lookUp("tasks.web.main.stellar").isEmpty)
     }
 
     private func curl(_ url: String, seconds: Int = 20) -> [String] {
@@ -238,7 +242,7 @@ extension StellarCluster.Node {
 
     fileprivate func resolves(_ app: String, count: Int) async throws {
         try await eventually("\(app) has \(count) addresses", every: .milliseconds(200)) {
-            try await lookUp("\(app).main.stellar").count == count ? true : nil
+            try await lookUp("tasks.\(app).main.stellar").count == count ? true : nil
         }
     }
 }

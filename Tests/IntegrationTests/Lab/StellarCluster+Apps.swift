@@ -100,7 +100,7 @@ extension StellarCluster {
                 addresses = try await self.addresses(of: [app], among: some)
                 seen = []
                 for node in some ?? nodes {
-                    var found = ["": try await node.lookUp("\(app).main.stellar")]
+                    var found = ["": try await node.lookUp("tasks.\(app).main.stellar")]
                     for id in addresses.keys { found[id] = try await node.lookUp("\(id).stellar") }
                     seen.append(found)
                 }

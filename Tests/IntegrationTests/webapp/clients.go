@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -180,5 +181,37 @@ func resolve(place string) {
 		if err := request(); err != nil && time.Since(start) < 250*time.Millisecond {
 			log.Print(err)
 		}
+	}
+}
+
+// hold resolves a name once, as nginx does, and then sends requests to that address.
+func hold(place string) {
+	address, err := net.ResolveTCPAddr("tcp4", place)
+	if err != nil {
+		log.Fatal(err)
+	}
+	web := &http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}
+	request := func() (time.Duration, error) {
+		start := time.Now()
+		_, err := text(web.Post("http://"+address.String(), "", strings.NewReader("body")))
+		return time.Since(start), err
+	}
+	for _, err := request(); err != nil; _, err = request() {
+		time.Sleep(100 * time.Millisecond)
+	}
+	fmt.Println("ready")
+	for range time.Tick(5 * time.Millisecond) {
+		// An accepted request has 250 ms before its replica stops, and a busy machine can take longer.
+		took, err := request()
+		var failure *net.OpError
+		if err != nil && (took < 250*time.Millisecond || errors.As(err, &failure) && failure.Op == "dial") {
+			log.Print(err)
+		}
+	}
+}
+
+func get(url string) {
+	if _, err := text(http.Get(url)); err != nil {
+		log.Fatal(err)
 	}
 }

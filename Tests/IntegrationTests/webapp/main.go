@@ -13,6 +13,8 @@ const usage = `usage:
   webapp attack HOST                sends requests that no browser sends, and prints their statuses
   webapp load HOST OTHER PAUSE      requests pages of HOST, with websockets open to OTHER, until SIGTERM
   webapp resolve NAME:PORT          requests pages, each after a query for the name, and logs those that fail
+  webapp hold NAME:PORT             the same, but resolves the name only once
+  webapp get URL                    requests a page, and fails if it cannot
   webapp limit ADDRESS URL CERTIFICATE KEY FILE
                                     a slow front of an ACME authority, which refuses orders until FILE exists`
 
@@ -29,6 +31,10 @@ func main() {
 		load(words[1], words[2], words[3])
 	case count == 2 && words[0] == "resolve":
 		resolve(words[1])
+	case count == 2 && words[0] == "hold":
+		hold(words[1])
+	case count == 2 && words[0] == "get":
+		get(words[1])
 	case count == 6 && words[0] == "limit":
 		limit(words[1], words[2], words[3], words[4], words[5])
 	default:

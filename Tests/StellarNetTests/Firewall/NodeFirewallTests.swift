@@ -114,6 +114,7 @@ struct NodeFirewallTests {
             changes.dropFirst().first == """
                 *nat
                 :STELLAR-stellar0 - [0:0]
+                -A STELLAR-stellar0 -d 172.16.0.0/22 -m conntrack --ctstate DNAT --ctorigdst 172.16.0.0/22 -j RETURN
                 -A STELLAR-stellar0 -d 172.16.0.0/22 \(translated) -j MASQUERADE
                 -A STELLAR-stellar0 -d 10.9.0.0/16 -j ACCEPT
                 -A STELLAR-stellar0 -d 172.16.0.0/21 -j ACCEPT
@@ -138,6 +139,40 @@ struct NodeFirewallTests {
 
                 """
         )
+    }
+
+    @Test func serviceAddressesLeadToReplicasOrWaitOrRefuse() throws {
+        var rules = try firewall()
+        let services = [
+            ServiceForward(
+                address: IPv4Address(172, 16, 3, 1),
+                targets: [IPv4Address(172, 16, 0, 2), IPv4Address(172, 16, 4, 2)]
+            ),
+            ServiceForward(address: IPv4Address(172, 16, 3, 2), targets: [], refuses: true),
+        ]
+        #expect(
+            rules.serviceChains(services).flatMap(\.rules) == [
+                "-s 172.16.0.2/32 -d 172.16.0.2/32 -j SNAT --to-source 172.16.0.1", "-j ACCEPT",
+                "-d 172.16.3.1/32 -m statistic --mode nth --every 2 --packet 0 -j DNAT --to-destination 172.16.0.2",
+                "-d 172.16.3.1/32 -j DNAT --to-destination 172.16.4.2",
+            ]
+        )
+        #expect(
+            rules.unservedChain(services).rules == [
+                "-d 172.16.3.1/32 -j DROP", "-d 172.16.3.2/32 -p tcp -j REJECT --reject-with tcp-reset",
+                "-d 172.16.3.2/32 -j REJECT --reject-with icmp-host-unreachable",
+            ]
+        )
+        rules.services = services
+        let saved = FirewallTables(rules.changes(from: FirewallTables("")).map(\.text).joined())
+        func removals() -> Int {
+            rules.changes(from: saved).flatMap { $0.text.split(separator: "\n") }.count { $0.hasPrefix("-X") }
+        }
+        // A daemon that has just started keeps the rules of the previous one.
+        rules.services = nil
+        #expect(removals() == 0)
+        rules.services = []
+        #expect(removals() == 3)
     }
 
     /// A daemon that has just started does not know its ports yet: those of its predecessor stay.
@@ -195,6 +230,7 @@ struct NodeFirewallTests {
         :STELLAR-stellar0 - [0:0]
         -A POSTROUTING -s 172.16.0.0/22 -j STELLAR-stellar0
         -A POSTROUTING -s 172.17.0.0/16 ! -o docker0 -j MASQUERADE
+        -A STELLAR-stellar0 -d 172.16.0.0/22 -m conntrack --ctstate DNAT --ctorigdst 172.16.0.0/22 -j RETURN
         -A STELLAR-stellar0 -d 172.16.0.0/12 -j ACCEPT
         -A STELLAR-stellar0 -d 224.0.0.0/4 -j ACCEPT
         -A STELLAR-stellar0 -j MASQUERADE
@@ -231,6 +267,7 @@ struct NodeFirewallTests {
     private static let natOfOurs = """
         *nat
         :STELLAR-stellar0 - [0:0]
+        -A STELLAR-stellar0 -d 172.16.0.0/22 -m conntrack --ctstate DNAT --ctorigdst 172.16.0.0/22 -j RETURN
         -A STELLAR-stellar0 -d 172.16.0.0/12 -j ACCEPT
         -A STELLAR-stellar0 -d 224.0.0.0/4 -j ACCEPT
         -A STELLAR-stellar0 -j MASQUERADE
@@ -271,6 +308,7 @@ struct NodeFirewallTests {
             change == """
                 *nat
                 :STELLAR-stellar0 - [0:0]
+                -A STELLAR-stellar0 -d 172.16.4.0/22 -m conntrack --ctstate DNAT --ctorigdst 172.16.4.0/22 -j RETURN
                 -A STELLAR-stellar0 -d 172.16.0.0/12 -j ACCEPT
                 -A STELLAR-stellar0 -d 224.0.0.0/4 -j ACCEPT
                 -A STELLAR-stellar0 -j MASQUERADE

@@ -113,7 +113,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         }
         for number in 1...3 {
             let record = Record(type: .a, name: "new.stellar", value: "172.16.0.\(number)")
-            sources.zone.change { _ = $0.set([record], of: .name("new.stellar")) }
+            sources.zone.apply(.records([record], of: .name("new.stellar")))
             for _ in 1...2 {
                 #expect(try await dig(port, "+nocookie", "+short", "new.stellar") == "172.16.0.\(number)\n")
             }

@@ -15,10 +15,8 @@ extension NameserverSources {
     /// - Parameter upstreams: none means that nothing is forwarded.
     init(_ records: [Record] = [], upstreams: [DNSUpstream] = [], domains: [String] = []) {
         let host = HostResolution(servers: upstreams, domains: domains)
-        self.init(
-            zone: LiveZone(Zone(records)),
-            app: { $0 == IPv4Address(127, 0, 0, 1) ? "shop" : nil },
-            host: { host }
-        )
+        let zone = LiveZone(Zone(records))
+        zone.apply(.clients([IPv4Address(127, 0, 0, 1): "shop"]))
+        self.init(zone: zone) { host }
     }
 }

@@ -119,18 +119,18 @@ struct ContainerNetworkTests {
             let attachment = try await fixture.network.attach("asks")
             let gateway = try #require(attachment.gateway)
             let zone = LiveZone()
-            zone.change { _ = $0.set([Record(type: .a, name: "demo.web.stellar", value: "10.213.0.9")], of: .name("")) }
+            zone.apply(.records([Record(type: .a, name: "demo.web.stellar", value: "10.213.0.9")], of: .name("")))
             let nameserver = Nameserver(
                 NameserverConfiguration(address: gateway),
-                NameserverSources(zone: zone, app: { _ in nil }) { HostResolution(servers: []) },
+                NameserverSources(zone: zone) { HostResolution(servers: []) },
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
             )
             #expect(try await nameserver.start() == 53)
-            for transport in ["+notcp", "+tcp"] {
+            for (server, transport) in ["\(gateway)", "127.0.0.11"].flatMap({ [($0, "+notcp"), ($0, "+tcp")] }) {
                 let response = try await ChildProcess.check(
                     "nsenter",
                     [
-                        "--net=\(attachment.namespacePath)", "dig", "@\(gateway)", transport, "+short", "+tries=1",
+                        "--net=\(attachment.namespacePath)", "dig", "@\(server)", transport, "+short", "+tries=1",
                         "demo.web.stellar",
                     ]
                 )

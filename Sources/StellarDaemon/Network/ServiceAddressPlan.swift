@@ -1,0 +1,42 @@
+import StellarCore
+import StellarNet
+
+/// Decides where each service address leads, and what happens to connections while a service has no serving replica.
+///
+/// They wait for ``holdLimit``, which bridges a first start and the replacement of a service's only replica. After that, and
+/// while a service is stopped, they are refused.
+struct ServiceAddressPlan {
+    static let holdLimit = Duration.seconds(30)
+
+    struct Entry {
+        var address: IPv4Address
+        var targets: [IPv4Address]
+        /// Whether the service should have no replicas.
+        var isStopped: Bool
+    }
+
+    /// When each service without a serving replica begins to refuse connections.
+    private var deadlines: [String: ContinuousClock.Instant] = [:]
+
+    /// - Parameter services: By `app.service`.
+    /// - Returns: The forwards in the order of their addresses, and when to call this again if nothing changes.
+    mutating func update(
+        _ services: [String: Entry],
+        now: ContinuousClock.Instant
+    ) -> (forwards: [ServiceForward], next: ContinuousClock.Instant?) {
+        var waiting: [String: ContinuousClock.Instant] = [:]
+        for (name, service) in services where service.targets.isEmpty && !service.isStopped {
+            waiting[name] = deadlines[name] ?? now + Self.holdLimit
+        }
+        deadlines = waiting
+        let forwards = services.map { name, service in
+            let isHeld = waiting[name].map { now < $0 } ?? false
+            return ServiceForward(
+                address: service.address,
+                targets: service.targets.sorted(),
+                refuses: service.targets.isEmpty && !isHeld
+            )
+        }
+        return (forwards.sorted { $0.address < $1.address }, waiting.values.filter { now < $0 }.min())
+    }
+}

@@ -1,0 +1,130 @@
+import Logging
+import StellarCore
+import StellarNet
+import StellarState
+import StellarStore
+import StellarSystem
+
+/// Gives every service a stable address from this node's subnet, forwards it to the serving replicas, and puts it into DNS.
+///
+/// Each node does this on its own, so no agreement is needed. The addresses keep working while the daemon is down.
+actor ServiceAddresses {
+    private let cache: LiveAppCache
+    private let directory: ServiceDirectory
+    private let allocator: IPAllocator
+    private let network: ContainerNetwork
+    private let nameserver: NodeNameserver
+    private let controller: Controller
+    private let clock: HostClock
+    private let logger: Logger
+    private let turn = KeyedLock<Int>()
+
+    private var plan = ServiceAddressPlan()
+    /// The forwards in the firewall; nil if they are unknown.
+    private var forwarded: [ServiceForward]?
+    /// The addresses in DNS, by `app.service`.
+    private var named: [String: IPv4Address] = [:]
+    /// The number of services that got no address.
+    private var shortage = 0
+
+    init(
+        cache: LiveAppCache,
+        directory: ServiceDirectory,
+        allocator: IPAllocator,
+        network: ContainerNetwork,
+        nameserver: NodeNameserver,
+        clock: HostClock,
+        logger: Logger
+    ) {
+        self.cache = cache
+        self.directory = directory
+        self.allocator = allocator
+        self.network = network
+        self.nameserver = nameserver
+        self.clock = clock
+        self.logger = logger
+        controller = Controller(failure: "cannot update service addresses", clock: clock, logger: logger)
+    }
+
+    nonisolated var problems: [String] { controller.problems }
+
+    /// Follows apps and replicas until cancelled. The directory must already have the replicas that are known at startup.
+    func run() async {
+        await controller.run(on: [cache.changes(), directory.news(), allocator.subnetChanges]) {
+            try await turn.withUncancelledLock(0) { try await self.updateInTurn() }
+        }
+    }
+
+    /// Returns when the firewall and DNS reflect the current apps and replicas. After an error, ``run()`` retries.
+    func update() async {
+        do {
+            try await turn.withUncancelledLock(0) { try await self.updateInTurn() }
+        } catch {
+            controller.wake()
+        }
+    }
+
+    private func updateInTurn() async throws {
+        directory.zone.apply(.clients(allocator.owners.all.mapValues(\.app)))
+        do {
+            try await updateServices()
+        } catch {
+            // The other names do not depend on the service addresses.
+            await nameserver.publishZone()
+            throw error
+        }
+        await nameserver.publishZone()
+    }
+
+    private func updateServices() async throws {
+        let services = wantedServices()
+        guard let addresses = try await allocator.assign(services: services.map(\.name)) else { return }
+        report(shortage: services.count - addresses.count)
+        let serving = directory.serving()
+        var entries: [String: ServiceAddressPlan.Entry] = [:]
+        for (name, isStopped) in services {
+            guard let address = addresses[name] else { continue }
+            entries[name] = .init(address: address, targets: serving[name]?.map(\.address) ?? [], isStopped: isStopped)
+        }
+        let (forwards, next) = plan.update(entries, now: clock.now)
+        if let next { controller.wake(at: next) }
+        // DNS changes last, so that no client gets an address before it has rules.
+        defer { publish(addresses) }
+        guard forwards != forwarded else { return }
+        forwarded = nil
+        try await network.forward(forwards)
+        forwarded = forwards
+    }
+
+    /// The services that need an address. Those of apps with a container on this node come first.
+    private func wantedServices() -> [(name: String, isStopped: Bool)] {
+        let local = Set(allocator.owners.all.values.map(\.app))
+        let apps = cache.current.apps.sorted { $0.key < $1.key }
+        var seen: Set<String> = []
+        var services: [(name: String, isStopped: Bool)] = []
+        for (app, desired) in apps.filter({ local.contains($0.key) }) + apps.filter({ !local.contains($0.key) }) {
+            for service in desired.specs.flatMap(\.services) where service.network && service.job == nil {
+                let name = "\(app).\(service.name)"
+                if seen.insert(name).inserted { services.append((name, service.replicas == 0)) }
+            }
+        }
+        return services
+    }
+
+    private func publish(_ addresses: [String: IPv4Address]) {
+        for service in Set(named.keys).union(addresses.keys) where named[service] != addresses[service] {
+            let name = "\(service).\(ContainerID.domain)"
+            let records = addresses[service].map { [Record(type: .a, name: name, value: $0.description)] }
+            directory.zone.apply(.records(records ?? [], of: .service(name)))
+        }
+        named = addresses
+    }
+
+    private func report(shortage: Int) {
+        guard exchange(&self.shortage, with: shortage) < shortage else { return }
+        logger.warning(
+            "no free service address; some services resolve to their replicas instead. Configure a larger Subnet",
+            metadata: ["services": "\(shortage)"]
+        )
+    }
+}
