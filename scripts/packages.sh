@@ -21,7 +21,7 @@ run="ca-certificates containerd containernetworking-plugins iproute2 iptables li
 >>>>>>> 24ba41aa (Add top-level app commands, plain errors and YAML app files)
 demo="busybox-static caddy curl dnsutils docker-registry nftables redis-server redis-tools"
 test="$demo chromium e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn ldnsutils libnss3-tools musl-tools
-    libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql python3 python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd tini
+    libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd tini
     wireguard-go wireguard-tools zsh zstd"
 bench="$test dnsmasq-base dnsperf iperf3 unbound wrk"
 # Packages that Debian starts as services.

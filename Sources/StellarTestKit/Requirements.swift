@@ -91,6 +91,11 @@ extension Requirement {
         await succeeds("/usr/bin/python3", ["-c", "import jsonschema"])
     }
 
+    /// An independent implementation of cron schedules, and the time zone database.
+    package static let croniter = Requirement("croniter", remedy: "apt-get install python3-croniter tzdata") {
+        await succeeds("/usr/bin/python3", ["-c", "import croniter, zoneinfo; zoneinfo.ZoneInfo('Europe/Berlin')"])
+    }
+
     /// The load generator of nghttp2.
     package static let h2load = Requirement("h2load", remedy: "apt-get install nghttp2-client") { finds(["h2load"]) }
 

@@ -161,6 +161,8 @@ struct AccessAttackTests {
                     try await sctl(on: laptop, "apps", "restart", app), try await sctl(on: laptop, "logs", app),
                     try await sctl(on: laptop, "exec", "\(app).web", "--", "true"),
                     try await sctl(on: laptop, "why", app), try await sctl(on: laptop, "apps", "history", app),
+                    try await sctl(on: laptop, "jobs", "list", app), try await sctl(on: laptop, "jobs", "run", app),
+                    try await sctl(on: laptop, "jobs", "logs", app),
                 ]
                 for result in results { #expect((result.status == Self.refused) == (app == "bank"), "\(result)") }
             }

@@ -105,7 +105,7 @@ struct DeployRoleTests {
                 #expect(try await deployer.status(of: StellarMethods.Replicas.forward.path, name: start) == "7")
                 attacks += [
                     ["apps", "delete", name], ["exec", name, "--", "true"],
-                    ["run", "--rm", name, "--", "true"],
+                    ["run", "--rm", name, "--", "true"], ["jobs", "run", name],
                     ["volumes", "copy", name, "--to", front.name], ["volumes", "move", name, "--to", front.name],
                     ["volumes", "promote", name, "--node", front.name, "--yes"], ["volumes", "reset", name, "--yes"],
                     ["volumes", "rename", name, "other"], ["volumes", "backup", name],

@@ -54,7 +54,7 @@ struct AppsOnManyNodesTests {
             var plan = ApplicationPlanRequest()
             plan.scale.name = "demo"
             plan.scale.replicas = 2
-            #expect(try await nodes["n2"].apps.plan(plan).map(\.action).contains("create"))
+            #expect(try await nodes["n2"].apps.plan(plan).steps.map(\.action).contains("create"))
             try await nodes["n2"].apps.scale("demo", to: 2) { _ in }
             for name in ["n1", "n2"] {
                 let desired = try #require(nodes[name].reconciler.cache.current.apps["demo"])
@@ -433,7 +433,7 @@ struct AppsOnManyNodesTests {
             func plan(_ request: (inout ApplicationPlanRequest) -> Void) async throws -> [String] {
                 var message = ApplicationPlanRequest()
                 request(&message)
-                return try await nodes["n1"].apps.plan(message).map { "\($0.slot) \($0.node) \($0.action)" }
+                return try await nodes["n1"].apps.plan(message).steps.map { "\($0.slot) \($0.node) \($0.action)" }
             }
             let full = App.sample("demo", [.sample("web", image: Self.image, replicas: 3)])
             let create = try await plan { $0.create = ApplicationCreateRequest(full) }

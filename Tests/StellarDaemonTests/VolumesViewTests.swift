@@ -183,7 +183,7 @@ struct VolumesViewTests {
             var request = ApplicationPlanRequest.with { $0.create = ApplicationCreateRequest(app(volume: "other")) }
             await expectError("--allow-empty-volumes") { try await nodes["n1"].apps.plan(request) }
             request.create.allowEmptyVolumes = true
-            let notes = try await nodes["n1"].apps.plan(request).map(\.note).joined(separator: "\n")
+            let notes = try await nodes["n1"].apps.plan(request).steps.map(\.note).joined(separator: "\n")
             #expect(notes.contains("volume demo.data stays, unused; creates empty volume demo.other"), "\(notes)")
         }
     }

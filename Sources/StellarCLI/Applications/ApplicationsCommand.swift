@@ -5,7 +5,7 @@ import StellarRPC
 
 /// The `--dry-run` flag, shared by the commands that change apps.
 struct DryRunOption: ParsableArguments {
-    @Flag(name: .long, help: "Print what would be created, replaced and removed, and on which node. Changes nothing.")
+    @Flag(name: .long, help: "Show what would change, and whether that causes downtime. Changes nothing.")
     var dryRun = false
 }
 
@@ -55,20 +55,37 @@ extension Verb {
     }
 
     func showPlan(_ request: ApplicationPlanRequest) async throws {
-        let steps = try await withClient { try await $0.application.plan(request).steps }
+        let plan = try await withClient { try await $0.application.plan(request) }
         switch globals.output {
-        case .table: console.writeOut(PlanTable.text(steps))
-        case .json: console.print(steps.jsonText)
+        case .table: console.writeOut(PlanTable.text(plan))
+        case .json: console.print(plan.jsonText())
         }
     }
 }
 
 /// Formats the output of `--dry-run`.
 enum PlanTable {
+    /// The changed fields, the steps, and the downtime if the command affects running replicas.
+    static func text(_ plan: ApplicationPlanResponse) -> String {
+        var changes = ""
+        for (index, change) in plan.changes.enumerated() {
+            if index == 0 || plan.changes[index - 1].name != change.name { changes += "\(change.name.singleLine):\n" }
+            let values = [change.oldValue, change.newValue].map { $0.isEmpty ? "(not set)" : $0 }
+            changes += "  \("\(change.field): \(values[0]) → \(values[1])".singleLine)\n"
+        }
+        var downtime = plan.downtime.map { "Downtime for \($0.name): \($0.reason).".singleLine + "\n" }.joined()
+        if downtime.isEmpty,
+            !changes.isEmpty || plan.steps.contains(where: { ["replace", "remove"].contains($0.action) })
+        {
+            downtime = "No downtime: every running service keeps at least one replica.\n"
+        }
+        return [changes, text(plan.steps), downtime].filter { !$0.isEmpty }.joined(separator: "\n")
+    }
+
     static func text(_ steps: [ApplicationPlanStep]) -> String {
         var table = Table("SLOT", "NODE", "ACTION", "NOTE")
         for step in steps.sorted(by: { ReplicaName($0.slot) < ReplicaName($1.slot) }) {
-            table.add(step.slot, step.node, step.action, step.note)
+            table.add(step.slot, step.node.isEmpty ? "-" : step.node, step.action, step.note)
         }
         return table.text
     }

@@ -29,12 +29,13 @@ struct ApplicationsHistory: Verb {
 
     /// Formats the revision table. `now` is in seconds since 1970.
     static func table(_ versions: [ApplicationVersion], now: Int64) -> String {
-        var table = Table("VERSION", "AGE", "NODE", "COMMAND", "CHANGES")
+        var table = Table(["VERSION", "ID", "AGE", "NODE", "COMMAND", "CHANGES"], minimumWidth: 0)
         for version in versions {
             let changes = version.changes.joined(separator: "; ").singleLine
             let note = version.current ? " (now)" : version.failure.isEmpty ? "" : " (failed)"
             table.add(
-                version.id + note,
+                "\(version.number)\(note)",
+                version.id,
                 version.createdAt.ago(now: now),
                 version.node,
                 version.command.singleLine,
@@ -64,7 +65,12 @@ struct ApplicationsRollback: Verb {
     @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
-    @Argument(help: ArgumentHelp("As 'apps history' has it. Default: the one before.", valueName: "version"))
+    @Argument(
+        help: ArgumentHelp(
+            "A number or an id from 'sctl history'. Default: the last version that was fully deployed.",
+            valueName: "version"
+        )
+    )
     var version: String?
 
     func validate() throws { _ = try ApplicationName.required(name) }

@@ -71,7 +71,7 @@ extension Google_Protobuf_Timestamp {
         return text == "now" ? text : "in \(text)"
     }
 
-    private func span(to now: Int64) -> Duration {
+    func span(to now: Int64) -> Duration {
         let (span, overflow) = now.subtractingReportingOverflow(seconds)
         return .seconds(overflow ? 0 : span)
     }

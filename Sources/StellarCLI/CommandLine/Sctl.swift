@@ -21,7 +21,7 @@ struct Sctl: AsyncParsableCommand {
                     TopLevelVerb<ApplicationsStop>.self, TopLevelVerb<ApplicationsStart>.self,
                     TopLevelVerb<ApplicationsHistory>.self, TopLevelVerb<ApplicationsRollback>.self,
                     TopLevelVerb<ApplicationsDelete>.self,
-                    ApplicationsGroup.self,
+                    JobsGroup.self, ApplicationsGroup.self,
                 ]
             ),
             CommandGroup(

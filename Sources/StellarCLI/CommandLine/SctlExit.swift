@@ -38,7 +38,7 @@ enum SctlExit: Int32, CaseIterable {
         case .timedOut: "the deadline expired"
         case .conflict: "the object exists already, or its state does not allow the operation"
         case .denied: "not allowed"
-        case .notRunning: "the app was created but not all of it runs, or its new version was rolled back"
+        case .notRunning: "not all of the app is running, its new version was rolled back, or a job failed"
         case .interrupted: "stopped by Ctrl-C"
         }
     }

@@ -20,6 +20,7 @@ extension ApplicationRolloutRequest: AppRequest {}
 extension ApplicationScaleRequest: AppRequest {}
 extension ApplicationStartRequest: AppRequest {}
 extension ApplicationStopRequest: AppRequest {}
+extension JobsStartRequest: AppRequest {}
 extension ReplicaLogsRequest: AppRequest {}
 extension VolumeBackupRequest: AppRequest {}
 extension VolumeCopyRequest: AppRequest {}
@@ -31,6 +32,7 @@ extension VolumeRestoreStart: AppRequest {}
 extension VolumeUndeleteRequest: AppRequest {}
 extension ApplicationHistoryRequest: AppRequest { var names: [String] { [name] } }
 extension ApplicationWhyRequest: AppRequest { var names: [String] { [name] } }
+extension JobsLogsRequest: AppRequest { var names: [String] { [name] } }
 extension ProxyLogsRequest: AppRequest { var names: [String] { app.isEmpty ? [] : [app] } }
 extension EventsSubscribeRequest: AppRequest { var names: [String] { [] } }
 

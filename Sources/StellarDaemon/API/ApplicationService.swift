@@ -121,9 +121,7 @@ struct ApplicationService: Sendable {
     private var inspections: [RPCMethodHandler] {
         [
             .unary(StellarMethods.Application.plan) { (request: ApplicationPlanRequest, _) in
-                var response = ApplicationPlanResponse()
-                response.steps = try await apps.plan(request)
-                return response
+                try await apps.plan(request)
             },
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()

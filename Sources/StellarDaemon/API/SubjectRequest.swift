@@ -22,6 +22,7 @@ extension ClusterForgetRequest: SubjectRequest { var subject: String { node } }
 extension ClusterScheduleRequest: SubjectRequest { var subject: String { node } }
 extension DatastoreDeleteRequest: SubjectRequest { var subject: String { "\(bucket)/\(key)" } }
 extension DatastoreSetRequest: SubjectRequest { var subject: String { "\(bucket)/\(key)" } }
+extension JobsStartRequest: SubjectRequest { var subject: String { name } }
 extension NameserverCreateRequest: SubjectRequest { var subject: String { name } }
 extension NameserverDeleteRequest: SubjectRequest { var subject: String { name } }
 extension NetworkAddRouteRequest: SubjectRequest { var subject: String { cidr } }

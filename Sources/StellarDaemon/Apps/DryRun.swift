@@ -2,35 +2,108 @@ import StellarAPI
 import StellarCore
 import StellarOrchestrator
 import StellarState
+import SwiftProtobuf
 
 extension Orchestrator {
-    /// Returns the steps that a command would take, for `--dry-run`.
-    func plan(_ request: ApplicationPlanRequest) async throws -> [ApplicationPlanStep] {
-        let all = await context.nodes()
-        let (previous, desired) = try await commands.dryRun(
+    /// Describes what a command would do, for `--dry-run`.
+    func plan(_ request: ApplicationPlanRequest) async throws -> ApplicationPlanResponse {
+        let nodes = await context.nodes()
+        let preview = try await commands.dryRun(
             AppCommand(request),
             allowsEmptyVolumes: request.create.allowEmptyVolumes
         )
-        let catalog = context.cache.volumeCatalog(of: (desired ?? previous)?.app.name)
-        let before = Dictionary(uniqueKeysWithValues: previous?.volumeUsers ?? [])
-        let after = Dictionary(uniqueKeysWithValues: desired?.volumeUsers ?? [])
-        let used = Set(after.values.joined())
-        let views = Dictionary(all.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
-        return AppPlan(from: previous, to: desired).steps.map { step in
+        let app = (preview.after ?? preview.before)?.app.name ?? ""
+        var response = ApplicationPlanResponse()
+        response.steps =
+            preview.preStartSteps + preview.replicaSteps(on: nodes, volumes: context.cache.volumeCatalog(of: app))
+        response.changes = preview.changes
+        response.downtime = preview.downtime.sorted { $0.key < $1.key }.map { service, reason in
+            .with { downtime in
+                downtime.name = "\(app).\(service)"
+                downtime.reason = reason
+            }
+        }
+        return response
+    }
+}
+
+extension CommandPreview {
+    fileprivate func replicaSteps(on nodes: [NodeView], volumes catalog: VolumeCatalog) -> [ApplicationPlanStep] {
+        let oldVolumes = Dictionary(uniqueKeysWithValues: before?.volumeUsers ?? [])
+        let newVolumes = Dictionary(uniqueKeysWithValues: after?.volumeUsers ?? [])
+        let used = Set(newVolumes.values.joined())
+        let views = Dictionary(nodes.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first })
+        return AppPlan(from: before, to: after).steps.map { step in
+            let (action, note) = action(of: step)
             var message = ApplicationPlanStep()
             message.slot = step.slot.id.description
             message.node = step.node
-            message.action = step.action.rawValue
-            var notes: [String] = []
+            message.action = action
+            var notes = note.map { [$0] } ?? []
             if let from = step.from { notes.append("it was on \(from)") }
-            notes += (before[step.slot.id] ?? []).filter { catalog.exists($0) && !used.contains($0) }
+            notes += (oldVolumes[step.slot.id] ?? []).filter { catalog.exists($0) && !used.contains($0) }
                 .map { "volume \($0) stays, unused" }
-            notes += (after[step.slot.id] ?? []).filter { !catalog.exists($0) }.map { "creates empty volume \($0)" }
+            notes += (newVolumes[step.slot.id] ?? []).filter { !catalog.exists($0) }.map {
+                "creates empty volume \($0)"
+            }
             let node = views[step.node] ?? .unknown(step.node)
             if !node.isAvailable { notes.append(node.whatWaits) }
             message.note = notes.joined(separator: "; ")
             return message
         }
+    }
+
+    /// A job's replica has no container to create or replace, so its action says when the job runs.
+    private func action(of step: AppPlan.Step) -> (action: String, note: String?) {
+        let name = step.slot.id.service
+        guard let job = step.slot.service.job, step.action != .remove else { return (step.action.rawValue, nil) }
+        if runs[name]?.isEmpty == false { return ("run", nil) }
+        let isUnchanged = step.action == .keep && before?.app.service(named: name)?.job == job
+        if job.runsOnDeploy || isUnchanged { return ("keep", nil) }
+        return ("schedule", job.schedule.map { "\($0) (\(job.timeZone ?? "UTC"))" } ?? "runs only with sctl jobs run")
+    }
+
+    /// The `pre_start` steps that would run. Their node is chosen only when they start.
+    fileprivate var preStartSteps: [ApplicationPlanStep] {
+        guard let app = after?.app else { return [] }
+        return app.services.flatMap { service in
+            service.redacted.preStart.enumerated().filter { runs[service.name]?.contains($0.offset) == true }.map {
+                _,
+                step in
+                .with { message in
+                    message.slot = "\(app.name).\(service.name)"
+                    message.action = "run"
+                    message.note = "pre_start: \(step.command.joined(separator: " "))"
+                }
+            }
+        }
+    }
+
+    fileprivate var changes: [ApplicationFieldChange] {
+        guard let before, let after else { return [] }
+        var changes = after.app.fieldChanges(since: before.app).map { ApplicationFieldChange($0, of: after.app.name) }
+        for (var new, newPinned) in zip(after.app.services, after.pinned.services) {
+            guard var old = before.app.service(named: new.name) else { continue }
+            // If the tag is the same, compare the digests, because the tag may have been pushed again.
+            if old.image == new.image, let oldDigest = before.images[old.image], after.images[new.image] != nil {
+                old.image = ImageReference(old.image)?.pinned(to: oldDigest).description ?? old.image
+                new.image = newPinned.image
+            }
+            changes += new.fieldChanges(since: old).map {
+                ApplicationFieldChange($0, of: "\(after.app.name).\(new.name)")
+            }
+        }
+        return changes
+    }
+}
+
+extension ApplicationFieldChange {
+    fileprivate init(_ change: FieldChange, of name: String) {
+        self.init()
+        self.name = name
+        field = change.field
+        oldValue = change.old ?? ""
+        newValue = change.new ?? ""
     }
 }
 

@@ -64,6 +64,13 @@ extension DaemonParts {
                 bus: bus
             ).service,
             replicaService.service,
+            JobService(
+                apps: apps,
+                agent: runtime.reconciler,
+                cluster: operations,
+                files: network.files,
+                permissions: control.permissions
+            ).service,
             VolumeService(volumes: volumes, permissions: control.permissions).service,
         ]
     }

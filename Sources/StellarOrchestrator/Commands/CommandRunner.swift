@@ -67,7 +67,7 @@ package struct CommandRunner: Sendable {
     package func dryRun(
         _ command: AppCommand,
         allowsEmptyVolumes: Bool = false
-    ) async throws -> (before: DesiredApp?, after: DesiredApp?) {
+    ) async throws -> CommandPreview {
         let current = await latest(command.app)
         let known = current?.images ?? [:]
         // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.
@@ -80,7 +80,20 @@ package struct CommandRunner: Sendable {
         )
         let next = try command.apply(to: current, with: inputs)
         if let next { try checks.checkVolumes(of: next, replacing: current, allowsEmpty: allowsEmptyVolumes) }
-        return (current, next)
+        return try CommandPreview(
+            from: current,
+            running: next.flatMap { running(current, before: $0) } ?? current,
+            to: next,
+            isDeploy: command.spec(given: current) != nil,
+            placement: inputs.placement
+        )
+    }
+
+    /// The current state without the finished replicas that a deploy of `target` replaces.
+    private func running(_ current: DesiredApp?, before target: DesiredApp) -> DesiredApp? {
+        current?.retiring(before: target) { id in
+            current?.assignment[id].flatMap { context.store.status(of: id, on: $0) }
+        }
     }
 
     /// The app's state, after fetching its latest records from the other nodes.
@@ -212,9 +225,7 @@ package struct CommandRunner: Sendable {
                     }
                     try checks.checkVolumes(of: target, replacing: previous, allowsEmpty: record.allowsEmptyVolumes)
                     guard command.spec(given: previous) != nil else { return target }
-                    let running = previous?.retiring(before: target) { id in
-                        previous?.assignment[id].flatMap { context.store.status(of: id, on: $0) }
-                    }
+                    let running = running(previous, before: target)
                     return try target.firstBatch(from: running, placement, runsSteps: !command.isRollback)
                 }
             }

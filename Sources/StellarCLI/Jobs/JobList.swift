@@ -1,0 +1,86 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+import SwiftProtobuf
+
+struct JobList: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "list",
+        abstract: "List jobs, or the recent runs of one job.",
+        usage: "sctl [global options] jobs list [<name>]",
+        discussion: """
+            Examples:
+              sctl jobs list              all jobs, with their next and last run
+              sctl jobs list shop         the jobs of one app
+              sctl jobs list shop.backup  the recent runs of one job
+
+            Services with pre_start steps are listed too.
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    @Argument(help: ArgumentHelp("APP or APP.SERVICE.", valueName: "name"), completion: NameCompletion.jobs)
+    var name = ""
+
+    func run() async throws {
+        let jobs = try await withClient { try await $0.jobs.list(.with { $0.name = name }).jobs }
+        for job in jobs where !job.warning.isEmpty { console.note("warning: \(job.name): \(job.warning)".singleLine) }
+        guard globals.output == .table else { return console.print(jobs.jsonText) }
+        let now = Int64(time(nil))
+        let isOneJob = Selection(name)?.service != nil
+        console.writeOut(isOneJob ? Self.table(of: jobs.flatMap(\.runs), now: now) : Self.table(of: jobs, now: now))
+    }
+
+    /// - Parameter now: seconds since 1970.
+    static func table(of jobs: [JobsJob], now: Int64) -> String {
+        var table = Table(["JOB", "SCHEDULE", "NODE", "NEXT RUN", "LAST RUN", "RESULT"], minimumWidth: 0)
+        for job in jobs {
+            table.add(
+                job.name,
+                job.scheduleText,
+                job.node.isEmpty ? "-" : job.node,
+                job.nextRunText(now: now),
+                job.runs.first?.startedAt.ago(now: now) ?? "never",
+                job.runs.first?.result ?? "-"
+            )
+        }
+        return table.text
+    }
+
+    static func table(of runs: [JobsRun], now: Int64) -> String {
+        var table = Table(["RUN", "TRIGGER", "NODE", "STARTED", "DURATION", "ATTEMPTS", "RESULT"], minimumWidth: 0)
+        for run in runs {
+            let duration = run.startedAt.span(to: run.hasFinishedAt ? run.finishedAt.seconds : now)
+            table.add(
+                "\(run.number)",
+                run.trigger,
+                run.node,
+                run.startedAt.text,
+                GoDuration.format(max(duration, .zero)),
+                "\(run.attempts)",
+                run.result
+            )
+        }
+        return table.text
+    }
+}
+
+extension JobsJob {
+    fileprivate var scheduleText: String {
+        guard !schedule.isEmpty else { return trigger == "deploy" ? "on deploy" : trigger }
+        return "\(schedule) (\(timezone.isEmpty ? "UTC" : timezone))"
+    }
+
+    fileprivate func nextRunText(now: Int64) -> String {
+        guard hasNextRun else { return stopped ? "stopped" : "-" }
+        let late = nextRun.span(to: now)
+        if late < .zero { return "in \(RelativeTime.format(.zero - late))" }
+        return late < .seconds(60) ? "now" : "\(RelativeTime.format(late)) late"
+    }
+}
+
+extension JobsRun {
+    fileprivate var result: String { state == "failed" && !reason.isEmpty ? "failed: \(reason)" : state }
+}

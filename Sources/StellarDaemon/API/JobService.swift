@@ -1,0 +1,134 @@
+import StellarAPI
+import StellarAgent
+import StellarCore
+import StellarOrchestrator
+import StellarRPC
+import StellarRPCProtobuf
+import StellarState
+import StellarSystem
+import SwiftProtobuf
+
+/// Implements the gRPC service `stellar.services.job.v1.Jobs`.
+struct JobService: Sendable {
+    /// Marks a call that another node has forwarded, so that two nodes that disagree cannot pass it back and forth.
+    private static let forwardedHeader = "stellar-forwarded"
+    private static let maximumNameBytes = 256
+
+    var apps: Orchestrator
+    var agent: Reconciler
+    var cluster: ClusterOperations
+    var files: HostFiles
+    var permissions: Permissions
+
+    var service: RPCService {
+        RPCService(
+            name: StellarMethods.Jobs.serviceName,
+            methods: [
+                .unary(StellarMethods.Jobs.list) { (request: JobsListRequest, caller) in
+                    let jobs = try list(request.name, for: caller)
+                    return JobsListResponse.with { $0.jobs = jobs }
+                },
+                .unary(StellarMethods.Jobs.start.name) {
+                    (request: JobsStartRequest, call: RPCServerCall) async throws -> JobsRun in
+                    do {
+                        try call.accept(request)
+                        return try await permissions.acting(for: call) {
+                            try await start(request, isForwarded: call.metadata[Self.forwardedHeader] != nil)
+                        }
+                    } catch {
+                        throw RPCError(of: error)
+                    }
+                },
+                .serverStreaming(StellarMethods.Jobs.logs) {
+                    (request: JobsLogsRequest, writer: RPCResponseWriter<JobsLogsResponse>, call) in
+                    try await permissions.acting(for: call) { try await logs(request) { try await writer.send($0) } }
+                },
+            ]
+        )
+    }
+
+    private func list(_ name: String, for caller: Caller) throws -> [JobsJob] {
+        let cache = agent.cache.current
+        let now = agent.clock.unixSeconds
+        func messages(of selection: Selection) throws -> [JobsJob] {
+            let jobs = AppJobs(desired: try cache.desired(selection.app), runs: agent.store.jobRuns(of: selection.app))
+            return jobs.services(in: selection).map { jobs.message(for: $0, now: now) }
+        }
+        guard !name.isEmpty else {
+            return try cache.apps.keys.sorted().map { Selection(app: $0) }.filter { caller.covers($0) }.flatMap(
+                messages
+            )
+        }
+        try caller.checkApps([name])
+        let selection = try Self.selection(name)
+        let found = try messages(of: selection)
+        guard !found.isEmpty || selection.service == nil else {
+            throw Cause(.notFound, "\(name) is not a job (see: sctl jobs list)")
+        }
+        return found
+    }
+
+    private func start(_ request: JobsStartRequest, isForwarded: Bool) async throws -> JobsRun {
+        let selection = try Self.selection(request.name)
+        try Requester.current.checkAccess(toExisting: await apps.commands.latest(selection.app))
+        let (replica, node) = try jobs(of: selection.app).jobToStart(in: selection)
+        if node == cluster.own.id || isForwarded { return JobsRun(try await agent.startJob(replica)) }
+        var client = try await cluster.client(of: node)
+        client.options.metadata[Self.forwardedHeader] = "1"
+        return try await client.jobs.start(request)
+    }
+
+    private func logs(_ request: JobsLogsRequest, to send: RunLog.Send) async throws {
+        let selection = try Self.selection(request.name)
+        guard request.node.utf8.count <= Self.maximumNameBytes else {
+            throw Cause(.invalidArgument, "the node name is too long")
+        }
+        let node = request.node.isEmpty ? nil : request.node
+        let run: JobRun
+        do {
+            let number = request.run == 0 ? nil : Int(request.run)
+            run = try jobs(of: selection.app).run(in: selection, number: number, node: node)
+        } catch {
+            // The record of a run that has just started may not have reached this node yet.
+            guard let node, node != cluster.own.id else { throw error }
+            return try await cluster.client(of: node).jobs.logs(request, send)
+        }
+        guard run.node == cluster.own.id else { return try await relayLogs(of: run, follows: request.follow, to: send) }
+        var log = RunLog(of: run, files: files)
+        try await log.read(follows: request.follow, store: agent.store, clock: cluster.clock, to: send)
+    }
+
+    /// Gets a run's output from its node, or sends the stored last lines if that node is unreachable.
+    private func relayLogs(of run: JobRun, follows: Bool, to send: RunLog.Send) async throws {
+        var request = JobsLogsRequest()
+        request.name = "\(run.replica.app).\(run.replica.service)"
+        request.run = UInt32(clamping: run.number)
+        request.node = run.node
+        request.follow = follows
+        var hasResponded = false
+        do {
+            try await cluster.client(of: run.node).jobs.logs(request) { response in
+                hasResponded = true
+                try await send(response)
+            }
+        } catch {
+            let cause = Cause(of: error)
+            guard [.unavailable, .notFound].contains(cause.code) else { throw error }
+            let reason = "cannot read the log on node \(run.node): \(cause.message)"
+            guard !hasResponded, !follows || run.state != .running else { throw Cause(cause.code, reason) }
+            try await send(JobsLogsResponse(storedLinesOf: run, because: reason))
+        }
+    }
+
+    private func jobs(of app: String) throws -> AppJobs {
+        AppJobs(desired: try agent.cache.current.desired(app), runs: agent.store.jobRuns(of: app))
+    }
+
+    /// Parses `app`, `app.service` or `app.service.replica`.
+    private static func selection(_ name: String) throws(Cause) -> Selection {
+        guard name.utf8.count <= maximumNameBytes, let selection = Selection(name) else {
+            throw Cause(.invalidArgument, "invalid job name: use APP.SERVICE, or APP if it has only one job")
+        }
+        return selection
+    }
+}

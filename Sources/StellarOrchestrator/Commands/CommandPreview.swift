@@ -1,0 +1,59 @@
+package import StellarCore
+package import StellarState
+
+/// What a command would do to an app, for `--dry-run`.
+package struct CommandPreview: Sendable {
+    /// nil if the app does not exist yet.
+    package let before: DesiredApp?
+    /// The state when the command has finished; nil if the app is deleted.
+    package let after: DesiredApp?
+    /// The indexes of the ``Service/deployRuns`` that would run, by service.
+    package private(set) var runs: [String: [Int]] = [:]
+    /// The services that would have no running replica for a time, each with the reason.
+    package private(set) var downtime: [String: String] = [:]
+
+    /// - Parameter running: `before` without the replicas that a deploy removes because they have finished.
+    /// - Parameter isDeploy: whether the command replaces the app's spec, and therefore updates replicas in batches.
+    init(
+        from before: DesiredApp?,
+        running: DesiredApp?,
+        to after: DesiredApp?,
+        isDeploy: Bool,
+        placement: PlacementInput
+    ) throws {
+        self.before = before
+        self.after = after
+        var firstBatch = after
+        if isDeploy, let after {
+            let staged = try after.firstBatch(from: running, placement)
+            runs = staged.rollout?.stages.mapValues(\.steps) ?? [:]
+            // Stages only delay a service's first batch, so compute that batch without them.
+            if let running, staged.rollout != nil { firstBatch = try after.rollout(from: running).nextBatch(placement) }
+        }
+        // Each later batch leaves the replicas of the first one running, so only the first can cause downtime.
+        let steps = AppPlan(from: running, to: firstBatch).steps.filter { $0.slot.service.job == nil }
+        for (name, steps) in Dictionary(grouping: steps, by: \.slot.id.service)
+        where steps.contains(where: { $0.action != .create }) && !steps.contains(where: { $0.action == .keep }) {
+            downtime[name] = Self.reasonForDowntime(of: after?.app.service(named: name))
+        }
+    }
+
+    private static func reasonForDowntime(of service: Service?) -> String {
+        guard let service, service.replicas > 0 else { return "all of its replicas are removed" }
+        let cause =
+            if !service.volumes.isEmpty {
+                "it has a volume"
+            } else if service.isGlobal {
+                "it is a global service"
+            } else if service.runsOnce {
+                "its availability is \"once\""
+            } else if service.startsFirst {
+                "an extra replica cannot be started"
+            } else if service.update.order == nil {
+                "it keeps data on its node"
+            } else {
+                "its update order is stop_first"
+            }
+        return "the old version stops before the new one starts, because \(cause)"
+    }
+}

@@ -1,0 +1,57 @@
+import StellarAPI
+import StellarCore
+import StellarTestKit
+import SwiftProtobuf
+import Testing
+
+@testable import StellarDaemon
+@testable import StellarOrchestrator
+@testable import StellarSimulator
+@testable import StellarState
+
+@Suite(.timeLimit(.minutes(10)))
+struct DryRunTests {
+    private func plan(_ services: [Service], on nodes: FakeNodes) async throws -> ApplicationPlanResponse {
+        let request = ApplicationCreateRequest(App(name: "demo", services: services))
+        return try await nodes["n1"].apps.plan(.with { $0.create = request })
+    }
+
+    @Test func downtimeIsReportedIfNoReplicaKeepsRunning() async throws {
+        try await FakeNodes.with { nodes in
+            var services: [Service] = [.sample("web"), .sample("one"), .sample("two", replicas: 2), .sample("gone")]
+            for index in services.indices { services[index].update.order = index == 0 ? .startFirst : .stopFirst }
+            #expect(try await plan(services, on: nodes).downtime.isEmpty)
+            try await nodes["n1"].apps.create(App(name: "demo", services: services)) { _ in }
+            let same = try await plan(services, on: nodes)
+            #expect(same.downtime.isEmpty && same.changes.isEmpty, "\(same)")
+
+            services.removeLast()
+            for index in services.indices { services[index].process.env = ["PASSWORD=hunter2"] }
+            let changed = try await plan(services, on: nodes)
+            #expect(changed.downtime.map(\.name) == ["demo.gone", "demo.one"])
+            #expect(changed.downtime.last?.reason.hasSuffix("stop_first") == true)
+            #expect(changed.changes.map(\.name) == ["demo.web", "demo.one", "demo.two"])
+            #expect(changed.changes.allSatisfy { $0.field == "process.env.PASSWORD" && $0.newValue == "(secret)" })
+
+            services[2].update.maxParallel = 2
+            #expect(try await plan(services, on: nodes).downtime.map(\.name) == ["demo.gone", "demo.one", "demo.two"])
+        }
+    }
+
+    @Test func jobsAndPreStartStepsAreRunsNotContainers() async throws {
+        try await FakeNodes.with { nodes in
+            var services: [Service] = [.sample("migrate"), .sample("nightly"), .sample("web")]
+            services[0].job = JobPolicy()
+            services[1].job = JobPolicy()
+            services[1].job?.schedule = try CronSchedule("@daily")
+            services[2].preStart = [PreStartStep(command: ["check", "config"])]
+            let steps = try await plan(services, on: nodes).steps.map { "\($0.slot) \($0.action) \($0.note)" }
+            #expect(
+                steps == [
+                    "demo.web run pre_start: check config", "demo.migrate.0 run ",
+                    "demo.nightly.0 schedule @daily (UTC)", "demo.web.0 create ",
+                ]
+            )
+        }
+    }
+}
