@@ -81,6 +81,18 @@ struct NodeStateTests {
         }
     }
 
+    @Test func serviceAddressesSurviveARestartAndAreNotContainers() async throws {
+        try await with { database in
+            let first = try await allocator(database, "10.0.0.0/29")
+            let addresses = try #require(await first.assign(services: ["a.x", "a.y", "a.z"]))
+            #expect(addresses.keys.sorted() == ["a.x", "a.y"])
+            #expect(await first.ids(node: "n").isEmpty)
+            let second = try await allocator(database, "10.0.0.0/29")
+            #expect(await second.assign(services: ["a.z", "a.y", "a.x"]) == addresses)
+            #expect(await second.assign(services: ["a.z", "a.y"])?["a.z"] == addresses["a.x"])
+        }
+    }
+
     @Test func concurrentRequestsGetDifferentAddresses() async throws {
         try await with { database in
             let allocator = try await allocator(database)

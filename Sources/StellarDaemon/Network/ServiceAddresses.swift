@@ -66,20 +66,21 @@ actor ServiceAddresses {
 
     private func updateInTurn() async throws {
         directory.zone.apply(.clients(allocator.owners.all.mapValues(\.app)))
-        do {
-            try await updateServices()
-        } catch {
-            // The other names do not depend on the service addresses.
-            await nameserver.publishZone()
-            throw error
-        }
+        let services = wantedServices()
+        guard let addresses = await allocator.assign(services: services.map(\.name)) else { return }
+        report(shortage: services.count - addresses.count)
+        // DNS changes last, so that no client gets an address before it has rules. It changes even if the firewall fails.
+        var failure: (any Error)?
+        do { try await forward(addresses, of: services) } catch { failure = error }
+        publish(addresses)
         await nameserver.publishZone()
+        if let failure { throw failure }
     }
 
-    private func updateServices() async throws {
-        let services = wantedServices()
-        guard let addresses = try await allocator.assign(services: services.map(\.name)) else { return }
-        report(shortage: services.count - addresses.count)
+    private func forward(
+        _ addresses: [String: IPv4Address],
+        of services: [(name: String, isStopped: Bool)]
+    ) async throws {
         let serving = directory.serving()
         var entries: [String: ServiceAddressPlan.Entry] = [:]
         for (name, isStopped) in services {
@@ -88,8 +89,6 @@ actor ServiceAddresses {
         }
         let (forwards, next) = plan.update(entries, now: clock.now)
         if let next { controller.wake(at: next) }
-        // DNS changes last, so that no client gets an address before it has rules.
-        defer { publish(addresses) }
         guard forwards != forwarded else { return }
         forwarded = nil
         try await network.forward(forwards)

@@ -22,6 +22,8 @@ package actor IPAllocator {
     private var stored: [String: IPv4Address] = [:]
     /// The containers whose addresses were confirmed by inspecting the host.
     private var confirmed: Set<String> = []
+    /// The ids of services whose addresses differ from those on disk.
+    private var unsavedServices: Set<String> = []
     private var waitForSubnet: (@Sendable () async throws -> Void)?
     private let lock = KeyedLock<Int>()
     /// Yields when the node gets its subnet, or another one. It supports one reader.
@@ -85,34 +87,41 @@ package actor IPAllocator {
 
     /// Gives each service an address, and frees the addresses of all other services.
     ///
+    /// It also works while the disk is full, and the next call tries again to save the addresses.
+    ///
     /// - Parameter services: As `app.service`. If there are too few addresses, the last ones get none.
     /// - Returns: The addresses by service; nil while the node has no subnet.
-    package func assign(services: [String]) async throws -> [String: IPv4Address]? {
-        try await lock.withUncancelledLock(0) { try await self.assignLocked(services) }
+    package func assign(services: [String]) async -> [String: IPv4Address]? {
+        await lock.withUncancelledLock(0) { await self.assignLocked(services) }
     }
 
-    private func assignLocked(_ services: [String]) async throws -> [String: IPv4Address]? {
+    private func assignLocked(_ services: [String]) async -> [String: IPv4Address]? {
         guard var after = pool else { return nil }
         let wanted = Set(services.map { Self.servicePrefix + $0 })
-        let unused = allIDs.filter { $0.hasPrefix(Self.servicePrefix) && !wanted.contains($0) }
-        for id in unused { after.release(id) }
+        for id in allIDs where id.hasPrefix(Self.servicePrefix) && !wanted.contains(id) {
+            after.release(id)
+            unsavedServices.insert(id)
+        }
         var addresses: [String: IPv4Address] = [:]
-        var added: [String: IPv4Address] = [:]
         for service in services {
             let id = Self.servicePrefix + service
             addresses[service] = after.allocateForService(id)
-            if pool?.address(of: id) == nil { added[key(id)] = addresses[service] }
+            if addresses[service] != pool?.address(of: id) { unsavedServices.insert(id) }
         }
-        guard !unused.isEmpty || !added.isEmpty else { return addresses }
-        let removed = unused.map(key)
+        guard !unsavedServices.isEmpty else { return addresses }
+        pool = after
+        let rows = unsavedServices.map { (key: key($0), address: after.address(of: $0)) }
         // Only a reboot loses a lazy write, and no client survives that.
-        try await database.write(durability: .lazy) { [added] connection in
-            for key in removed { try Buckets(connection).remove(key, in: StoreBucket.network) }
-            for (key, address) in added {
-                try Buckets(connection).set(key, in: StoreBucket.network, to: Array(address.description.utf8))
+        let saved: Void? = try? await database.write(durability: .lazy) { connection in
+            for (key, address) in rows {
+                if let address {
+                    try Buckets(connection).set(key, in: StoreBucket.network, to: Array(address.description.utf8))
+                } else {
+                    try Buckets(connection).remove(key, in: StoreBucket.network)
+                }
             }
         }
-        pool = after
+        if saved != nil { unsavedServices = [] }
         return addresses
     }
 
