@@ -7,7 +7,11 @@ struct NameserverList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
         abstract: "List the DNS records.",
-        usage: "sctl [global options] nameserver list [--type <type>]"
+        usage: "sctl [global options] nameserver list [--type <type>]",
+        discussion: """
+            A service's name is listed with the addresses of its serving replicas. It resolves to a stable address
+            that is forwarded to them; to see that address, run sctl nameserver lookup.
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
