@@ -1,6 +1,7 @@
 import StellarCore
 import StellarState
 import StellarStore
+import StellarSystem
 
 /// Writes an app's desired state to the store, with one method for each kind of record in ``AppRecords``.
 ///
