@@ -1,4 +1,4 @@
-package import StellarCore
+import StellarCore
 package import StellarState
 
 /// What a command would do to an app, for `--dry-run`.
