@@ -22,6 +22,7 @@ push_image
 start_stellar
 cat > "$work/app.json" <<END
 {"name": "app", "services": [{"name": "main", "image": "$image", "process": {"args": ["sleep", "1000"]},
+    "health_check": {"type": "none"},
     "stop_grace_period": "1ms", "ports": [{"port": "5201:5201", "mode": "mesh"}, {"port": "5203:5201", "mode": "host"}]}]}
 END
 quietly inside "$bin/sctl" apps create -f "$work/app.json"

@@ -14,7 +14,7 @@ push_image
 start_stellar
 cat > "$work/web.json" <<END
 {"name": "web", "services": [{"name": "page", "image": "$image", "process": {"args": ["sleep", "1000"]},
-    "stop_grace_period": "1ms",
+    "stop_grace_period": "1ms", "health_check": {"type": "none"},
     "endpoints": [{"service": "http", "protocol": "http", "host": "hello.test", "port": 8080}]}]}
 END
 quietly inside "$bin/sctl" apps create -f "$work/web.json"

@@ -100,6 +100,10 @@ package struct LocalNode: LocalAppNode {
         }
     }
 
+    package func lastLines(of id: ContainerID, since: Int64) async -> [String] {
+        await reconciler.runner.files.lastLines(id, count: SlotFailure.logLines, since: since)
+    }
+
     package func perform(
         _ request: VolumeRequest,
         _ progress: @escaping VolumeProgressHandler

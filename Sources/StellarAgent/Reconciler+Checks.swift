@@ -32,13 +32,25 @@ extension Reconciler {
     private func runChecks(of moment: ContinuousClock.Instant) async {
         // Skip checks whose process has been replaced since they were scheduled.
         let due = plannedChecks.removeValue(forKey: moment)?.filter { machines[$0.id]?.checks?.number == $0.number }
-        await withDiscardingTaskGroup { [probes = runner.probes] group in
-            for planned in due ?? [] {
-                group.addTask {
-                    let finding = await probes.run(planned.check, planned.id, at: planned.address)
-                    await self.send(planned.id) { $0.checked(planned.number, finding, now: self.now) }
-                }
-            }
+        await withDiscardingTaskGroup { group in
+            for planned in due ?? [] { group.addTask { await self.run(planned) } }
         }
+    }
+
+    private func run(_ planned: PlannedCheck) async {
+        let id = planned.id
+        var result = await runner.probes.run(planned.check, id, at: planned.address)
+        // Listing sockets walks the kernel's whole connection table, so skip it during the first, frequent probes.
+        if planned.check.isReadinessOnly, case .unhealthy = result, case .tcp(let port) = planned.check.probe,
+            let checks = machines[id]?.checks, checks.tracker.pause >= Self.checkTick
+        {
+            let listeners = await runner.probes.listeningSockets(ofProcess: checks.pid)
+            result = .notReady(port: port, address: planned.address, listeners: listeners)
+        }
+        let wasStarting = machines[id]?.status.health == .starting
+        send(id) { $0.checked(planned.number, result, now: now) }
+        // A deploy may be waiting for this replica, so report it without the usual delay. If this write fails, the delayed
+        // one retries it.
+        if wasStarting, machines[id]?.status.health == .healthy { _ = try? await writeStatus() }
     }
 }

@@ -202,6 +202,12 @@ extension Reconciler {
         }
         if observation.isAttached { observation.isAttached = try await runner.network.isAttached(slot.id) }
         observation.address = await addresses.address(of: slot.id.description, node: node.id)
+        // A deploy can add or change the port of a running replica. Probe the new port now, to avoid a gap in its traffic.
+        let hasNewCheck = machines[slot.id]?.checks.map { $0.tracker.check != observation.check }
+        if hasNewCheck ?? (observation.health != .healthy) {
+            let health = await runner.readiness(of: slot.id, check: observation.check, address: observation.address)
+            observation.health = health ?? observation.health
+        }
         return observation
     }
 
@@ -248,6 +254,7 @@ extension Reconciler {
                     : try await runner.restart(slot, address, report: report, permit: permit)
             }
             running.check = await check
+            running.health = await runner.readiness(of: id, check: running.check, address: running.address)
             return .started(running)
         } catch let failure as SlotFailure where failure.hasRun {
             var ending = ending(failure.exitStatus, id)

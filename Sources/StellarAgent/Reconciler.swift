@@ -176,8 +176,7 @@ package actor Reconciler {
             if id.isTemporary { await jobs.exited(id) }
             guard machines[id]?.desired != nil else { return }
             var ending = ending(status, id)
-            let start = (machines[id]?.status.startedAt ?? 0) * 1000
-            ending.output = await runner.files.lastLines(id, count: Self.shownLines, since: start)
+            ending.output = await runner.files.lastLines(id, count: Self.shownLines, since: clock.unixMilliseconds)
             send(id) { $0.exited(ending) }
         case .resynchronize:
             await resync()

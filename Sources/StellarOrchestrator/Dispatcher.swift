@@ -51,12 +51,27 @@ struct Dispatcher {
         _ ids: [ContainerID],
         on assignment: Assignment,
         _ progress: @escaping ProgressHandler
-    ) async -> [SlotFailure] {
+    ) async -> AppOutcome {
         await call(Dictionary(grouping: ids) { assignment[$0] ?? "" }, progress) { ids, agent, progress in
             try await agent.restart(ids, progress)
         } ifUnreachable: { id, node in
             SlotProgress(id: id, node: node.id, state: .waiting, message: "not restarted: \(node.standing)")
-        }.failures
+        }
+    }
+
+    /// The last log lines of a replica that has failed, fetched from its node.
+    func lastLines(of id: ContainerID, on assignment: Assignment) async -> [String] {
+        guard let node = await context.nodes().first(where: { $0.id == assignment[id] }),
+            let status = context.store.status(of: id, on: node.id)
+        else { return [] }
+        // The start time is rounded down to a second, so ask for the end of that second.
+        let (start, didOverflow) = status.startedAt.multipliedReportingOverflow(by: 1000)
+        let lines = await context.agent(of: node).lastLines(
+            of: id,
+            since: didOverflow ? 0 : min(start, .max - 999) + 999
+        )
+        let reported = status.output ?? []
+        return lines.count < reported.count ? reported : lines
     }
 
     /// Throws if a node reported in `outcome` that it already has a newer command for the app.
@@ -89,11 +104,14 @@ struct Dispatcher {
                         return AppOutcome(failures: ids.map { SlotFailure($0, error) })
                     }
                     for id in ids { progress(report(id, node)) }
-                    return AppOutcome()
+                    var outcome = AppOutcome()
+                    outcome.unreachable = Set(ids)
+                    return outcome
                 }
             }
             return await group.reduce(into: AppOutcome()) { total, outcome in
                 total.failures += outcome.failures
+                total.unreachable.formUnion(outcome.unreachable)
                 total.superseded = [total.superseded, outcome.superseded].compactMap { $0 }.max()
             }
         }

@@ -158,6 +158,13 @@ struct SimulatedRemoteNode: AppNode {
         try await call { try await $0.restart(ids, progress) }
     }
 
+    func lastLines(of id: ContainerID, since: Int64) async -> [String] {
+        let lines = try? await cluster.call(index, from: life, limit: PeerTimeout.quick) {
+            await $0.node.lastLines(of: id, since: since)
+        }
+        return lines ?? []
+    }
+
     func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry] {
         try await cluster.call(index, from: life) { [isRunning = OperatorCommand.isRunning] daemon in
             try await OperatorCommand.$isRunning.withValue(isRunning) {

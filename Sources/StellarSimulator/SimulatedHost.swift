@@ -452,11 +452,16 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
 
     func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
         guard (try? await wait()) != nil else { return .unknown }
+        if check.isReadinessOnly {
+            return self.unhealthy.contains(id.service) ? .unhealthy("simulated failure") : .healthy
+        }
         let faults = self.faults
         let isSick = containers["\(id)"]?.service.process.args.contains { $0 == faults.sickArgument } ?? false
         let fails = chance(faults.sickness) || isSick || self.unhealthy.contains(id.service)
         return fails ? .unhealthy("simulated failure") : .healthy
     }
+
+    func listeningSockets(ofProcess pid: UInt32) -> [Listener] { [] }
 
     // MARK: ProcessPort
 

@@ -14,8 +14,9 @@ struct Source {
     var splitter: LogSplitter
 }
 
-/// A line whose end does not come for so long is shown as far as it is, in milliseconds.
-let flushTimeout: Int32 = 200
+/// An unfinished line is written after this many milliseconds of silence. It must be well below `SlotRunner.logDelay`, because
+/// the streams stay open after the process exits.
+let flushTimeout: Int32 = 20
 
 var options: [String: String] = [:]
 for index in stride(from: 1, to: CommandLine.arguments.count - 1, by: 2) {

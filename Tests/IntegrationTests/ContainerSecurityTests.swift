@@ -140,7 +140,8 @@ struct ContainerSecurityTests {
                 #""labels": ["a=@"]"#, #""mounts": [{"type": "tmpfs", "destination": "/@"}]"#,
                 #""health_check": {"command": ["echo", "@"], "start_interval": "100ms"}"#,
                 #""volumes": [{"name": "d", "destination": "/d", "subpath": "@"}]"#,
-                #""endpoints": [{"service": "a", "protocol": "http", "port": 80, "host": "a.test", "config": {"headers": {"X": "@"}}}]"#,
+                #""endpoints": [{"service": "a", "protocol": "http", "port": 80, "host": "a.test", "config": {"headers": {"X": "@"}}}]"#
+                    + #", "health_check": {"type": "none"}"#,
             ].map {
                 shellApp("web", image, "sleep 600; : '@'", ", " + $0)
             }

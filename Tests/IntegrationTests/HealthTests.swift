@@ -35,7 +35,8 @@ struct HealthTests {
             try await cluster.haveRoutes()
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             let check = #""port": 8080, "path": "/ok", "start_period": "10m""#
-            try await first.sctl("apps", "create", "-f", first.file("shop.json", app(image, check)))
+            let file = try first.file("shop.json", app(image, check))
+            async let deploy = first.sctl("apps", "create", "-f", file)
             let places = try await eventually("both run") {
                 var places: [String: StellarCluster.Node] = [:]
                 for node in cluster.nodes { for id in try await node.running() { places[id] = node } }
@@ -59,6 +60,7 @@ struct HealthTests {
                 }
             }
             try await set(other, "shop.web.1", "touch")
+            _ = try await deploy
             try await eventually("both get requests") {
                 try await first.lookUp("tasks.shop.web.stellar").count == 2 ? true : nil
             }
@@ -98,7 +100,7 @@ struct HealthTests {
                     )
                 )
             }
-            try await node.sctl("apps", "create", "-f", try file(#""labels": []"#))
+            #expect(try await node.run("apps", "create", "-f", try file(#""labels": []"#)).status == 9)
             try await eventually("the image's check runs") {
                 try await health(node).first?.contains("(/bin/sh ended with status 1: it is missing") == true
                     ? true : nil
@@ -109,7 +111,7 @@ struct HealthTests {
 
             // Another check needs no new process.
             let command = #""health_check": {"command": ["false"], "interval": "100ms", "retries": 2}"#
-            try await node.sctl("apps", "create", "-f", try file(command))
+            #expect(try await node.run("apps", "create", "-f", try file(command)).status == 9)
             let reason = "unhealthy (false ended with status 1; it is not restarted: the restart policy is never)"
             try await eventually("the policy leaves it") { try await health(node).first == reason ? true : nil }
             #expect(try await node.run("cluster", "health").errors.contains("shop.web.0 is unhealthy"))

@@ -18,9 +18,11 @@ struct ImageExpectationTests {
             {"name": "probe", "services": [{"name": "main", "image": "\(image)", "stop_grace_period": "100ms", "network": true,
                 "process": {"args": ["sh", "-c", "\(script); echo end; exec sleep 1000"]\(process)}}]}
             """
+        // The new container continues the log of an earlier probe.
+        let earlier = try await host.run("logs", "probe.main.0").output
         try await host.sctl("apps", "create", "-f", host.file("probe.json", text))
         let lines = try await eventually("the script is done") { () -> [String]? in
-            let text = try await host.sctl("logs", "probe.main.0")
+            let text = try await host.sctl("logs", "probe.main.0").dropFirst(earlier.count)
             return text.contains("end\n") ? text.split(separator: "\n").dropLast().map(String.init) : nil
         }
         try await host.sctl("apps", "delete", "probe")

@@ -15,7 +15,8 @@ struct ProxyRequestTests {
             _ name: String,
             _ endpoints: KeyValuePairs<String, String>,
             replicas: Int = 1,
-            startingWith command: String = "true"
+            startingWith command: String = "true",
+            fields more: String = ""
         ) async throws -> ChildProcess.Result {
             let list = endpoints.map {
                 #"{"service": "http", "protocol": "http", "host": "\#($0)", "port": 8080, "config": {\#($1)}}"#
@@ -23,7 +24,7 @@ struct ProxyRequestTests {
             let fields = """
                 , "replicas": \(replicas), "update": {"min_healthy_time": "1s"}, "endpoints": [\(list.joined(separator: ","))]
                 """
-            let app = shellApp(name, image, "\(command); exec /webapp serve 8080", fields)
+            let app = shellApp(name, image, "\(command); exec /webapp serve 8080", fields + more)
             return try await node.run("apps", "create", "-f", node.file("\(name).json", app))
         }
 
@@ -104,7 +105,12 @@ struct ProxyRequestTests {
     @Test func failedRequestsAreSentOnceExplainedAndLogged() async throws {
         try await withLab { lab in
             try await lab.deploy("web", ["web.test": "", "slow.test": #""timeouts": "200ms""#])
-            try await lab.deploy("deaf", ["deaf.test": #""proxy_try_duration": "200ms""#], startingWith: "sleep 600")
+            try await lab.deploy(
+                "deaf",
+                ["deaf.test": #""proxy_try_duration": "200ms""#],
+                startingWith: "sleep 600",
+                fields: #", "health_check": {"type": "none"}"#
+            )
             try await lab.deploy("three", ["three.test": #""policy": "round_robin""#], replicas: 3)
             try await lab.waitFor("http://slow.test/")
             async let stalled = lab.send("GET / HTTP/1.1\r\nHost: web.test\r\n")

@@ -11,7 +11,8 @@ struct RoundTripTests {
         """
         {"name": "round", "labels": ["env=prod", "region=us-east"], "services": [
             {"name": "web", "image": "\(image)", "runtime": "io.containerd.runc.v2", "snapshotter": "overlayfs",
-             "process": {"user": "1000:1000", "args": ["sleep", "1000"], "env": ["A=1", "B=x=y"], "workdir": "/tmp"},
+             "process": {"user": "1000:1000", "args": ["httpd", "-f", "-p", "8080", "-h", "/etc"],
+                         "env": ["A=1", "B=x=y"], "workdir": "/tmp"},
              "labels": ["tier=front", "quote=\\"<&+>"], "replicas": 2,
              "mounts": [{"type": "bind", "source": "\(directory)/volume", "destination": "/data",
                          "options": ["rbind", "ro"], "create": true}],
@@ -23,7 +24,7 @@ struct RoundTripTests {
                             "limits": "10", "proxy_upstream_headers": {"X-A": "b"}}}],
              "resources": {"cpu": "500m", "memory": "64MiB", "pids": 50},
              "restart": {"condition": "on-failure", "max_retries": 5, "delay": "1s", "max_delay": "10s"},
-             "health_check": {"type": "http", "port": 8080, "path": "/up", "interval": "5s", "timeout": "1s",
+             "health_check": {"type": "http", "port": 8080, "path": "/passwd", "interval": "5s", "timeout": "1s",
                               "start_period": "2s", "retries": 4},
              "read_only": true, "capabilities": {"add": ["NET_ADMIN"], "drop": ["MKNOD"]},
              "stop_grace_period": "1500ms"},

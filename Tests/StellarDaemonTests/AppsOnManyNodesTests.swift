@@ -423,7 +423,7 @@ struct AppsOnManyNodesTests {
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.restarts.restart("demo.web", log.report)
             }
-            #expect(error?.message.contains("demo.web.0: it is not healthy") == true, "\(error?.message ?? "")")
+            #expect(error?.message.contains("demo.web.0: it is unhealthy") == true, "\(error?.message ?? "")")
             #expect(log.words.last?.hasPrefix("demo.web.2: not restarted, because of demo.web.0: ") == true)
         }
     }

@@ -82,6 +82,8 @@ struct NoNode: AppNode {
         throw Called()
     }
 
+    func lastLines(of id: ContainerID, since: Int64) -> [String] { [] }
+
     func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry] {
         throw Called()
     }

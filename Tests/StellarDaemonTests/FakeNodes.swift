@@ -278,6 +278,10 @@ final class FakeNodes: Sendable {
             try await called("restart") { try await $0.restart(ids, progress) }
         }
 
+        func lastLines(of id: ContainerID, since: Int64) async -> [String] {
+            (try? await nodes.local(name).lastLines(of: id, since: since)) ?? []
+        }
+
         func perform(_ request: VolumeRequest, _ progress: @escaping VolumeProgressHandler) async throws -> [StoreEntry]
         {
             try await nodes.reach("perform", name).perform(request, progress)

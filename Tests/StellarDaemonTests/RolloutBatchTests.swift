@@ -217,7 +217,7 @@ import Testing
             #expect(gate.verdict([replica], now: start) == verdict)
         }
         #expect(
-            gate.waitMessage(for: replica, now: start + .seconds(23)).hasSuffix("40s left; not healthy yet: status 503")
+            gate.waitMessage(for: replica, now: start + .seconds(23)).hasSuffix("40s left; status 503")
         )
     }
 }

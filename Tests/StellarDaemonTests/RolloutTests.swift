@@ -72,7 +72,7 @@ struct RolloutTests {
                 return desired?.assignment.slots(on: "n3").map(\.description) ?? []
             }
             try await eventually("it waits for the replica there") {
-                try there().contains { log.words.joined().contains("\($0): new; waits until it works") } ? true : nil
+                try there().contains { log.words.joined().contains("\($0): waiting until it is ready") } ? true : nil
             }
             nodes.takeDown("n3")
             _ = try await created

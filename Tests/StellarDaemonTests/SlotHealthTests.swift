@@ -95,6 +95,27 @@ import Testing
         #expect(world.machine.status.isServing && world.machine.status.healthReason.isEmpty)
     }
 
+    @Test func aReadinessCheckFailsOnlyForAWrongAddressAndNeverRestarts() throws {
+        var running = SlotRunner.Running(pid: 7, address: SlotTable.address)
+        running.check = .readiness(port: 80)
+        var world = World(running)
+        func check(_ result: ProbeResult, for time: Duration) throws {
+            let end = world.now.instant + time
+            while world.now.instant < end {
+                try world.check(result)
+                #expect(world.timers.isEmpty && !world.machine.status.isServing)
+            }
+        }
+        try check(.wrongAddress("temporary server"), for: .seconds(25))
+        try check(.unhealthy("nothing"), for: .seconds(600))
+        try check(.wrongAddress("loopback"), for: .seconds(25))
+        #expect(world.machine.status.health == .starting && world.machine.status.healthReason == "loopback")
+        try check(.wrongAddress("loopback"), for: .seconds(10))
+        #expect(world.machine.status.health == .unhealthy)
+        try world.check(.healthy)
+        #expect(world.effects.contains(.serve(true)) && world.checks.isEmpty)
+    }
+
     /// A restart of the daemon changes nothing for people.
     @Test func whatWasReportedHolds() throws {
         var running = SlotRunner.Running(pid: 7, address: SlotTable.address)

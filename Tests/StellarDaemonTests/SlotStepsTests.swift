@@ -228,7 +228,7 @@ import Testing
     @Test func lastLinesAreCutAndSanitized() {
         let texts = ["one\rtwo\u{1b}[31m red", "", "three"]
         let records = texts.map { LogRecord(time: 1, stream: .stdout, text: Array($0.utf8)) }
-        #expect(HostFiles.lines(records) == ["one", "two[31m red", "three"])
+        #expect(LogRecord.lines(of: records) == ["one", "two[31m red", "three"])
     }
 
     @Test func desiredAppRoundTrips() throws {

@@ -9,13 +9,13 @@ package protocol FilesPort: Sendable {
     func prepare(_ slot: Slot, address: IPv4Address?) async throws -> SlotFiles
     /// The paths of a container's files, whether or not they exist.
     func files(_ id: ContainerID) -> SlotFiles
-    /// Removes the container's directory with its log.
+    /// Removes the container's directory. Its log is kept for a while, and the next container with the same id continues it.
     func remove(_ id: String) async throws
     /// The ids of the containers that have a directory.
     func ids() async throws -> [String]
     /// The last lines of the container's output, oldest first.
     ///
-    /// - Parameter since: Skips lines from before this time, in milliseconds since 1970.
+    /// - Parameter since: A time in milliseconds since 1970. The lines start with the process that was running then.
     func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String]
     /// Removes the logs of replicas that were deleted long ago.
     func removeOldLogs() async

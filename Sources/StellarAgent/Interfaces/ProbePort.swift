@@ -8,6 +8,8 @@ package protocol ProbePort: Sendable {
     ///
     /// - Parameter address: nil if the replica has no network.
     func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult
+    /// The listening TCP sockets in the network namespace of a process.
+    func listeningSockets(ofProcess pid: UInt32) async -> [Listener]
 }
 
 /// The result of one health check.
@@ -15,6 +17,8 @@ package enum ProbeResult: Sendable, Hashable {
     case healthy
     /// The check failed with this output.
     case unhealthy(String)
+    /// The readiness check failed, and the process listens on other addresses or ports, as the text explains.
+    case wrongAddress(String)
     /// The check could not be run, through no fault of the replica.
     case unknown
 }

@@ -27,13 +27,21 @@ extension SlotMachine {
             endChecks()
             return []
         }
-        let known = checks?.pid == running.pid ? checks?.tracker.health : running.health
-        if let checks, checks.pid == running.pid, checks.tracker.check == check { return [] }
+        var previous = checks?.pid == running.pid ? checks : nil
+        if previous?.tracker.check == check { return [] }
+        // A readiness check says nothing about another port, and its failure says nothing about another check.
+        let wasNotReady = previous.map { $0.tracker.check.isReadinessOnly && !$0.tracker.isFinished } ?? false
+        let startsOver = previous != nil && (check.isReadinessOnly || wasNotReady)
+        if startsOver {
+            previous = nil
+            status.healthReason = ""
+        }
+        let known = previous?.tracker.health ?? (startsOver && !check.isReadinessOnly ? nil : running.health)
         let tracker = HealthTracker(check, start: now.instant, health: known ?? .starting)
         let number = newTimer()
-        let output = checks?.pid == running.pid ? checks?.output : nil
-        checks = Checks(pid: running.pid, tracker: tracker, number: number, output: output ?? "")
+        checks = Checks(pid: running.pid, tracker: tracker, number: number, output: previous?.output ?? "")
         status.health = tracker.health
+        guard !tracker.isFinished else { return [] }
         let first = [SlotEffect.check(number, check, running.address, at: now.instant)]
         return tracker.health == .unhealthy ? first + planRestart(now) : first
     }
@@ -55,31 +63,38 @@ extension SlotMachine {
         case .unhealthy(let words):
             checks.tracker.checked(isHealthy: false, now: now.instant)
             reason = words
+        case .wrongAddress(let words):
+            checks.tracker.foundWrongAddress(now: now.instant)
+            reason = words
         case .unknown: break
         }
         checks.number = newTimer()
         let health = checks.tracker.health
         if health == .healthy { (checks.restart, checks.note) = (nil, "") }
         // A failing check's output may differ on every run, and each status change is replicated to all nodes. To limit that
-        // traffic, update the reported output only after 1, 2, 4, 8 … failures.
-        let isNews = health != .healthy && !reason.isEmpty && checks.tracker.failures.nonzeroBitCount == 1
+        // traffic, update the reported output only after 1, 2, 4, 8 … failures. A readiness check's output rarely changes.
+        let isDue = checks.tracker.check.isReadinessOnly || checks.tracker.failures.nonzeroBitCount == 1
+        let isNews = health != .healthy && !reason.isEmpty && isDue
         if health != before || isNews {
             checks.output = reason
             status.healthReason = checks.reason
         }
         self.checks = checks
         let next = now.instant + checks.tracker.pause
-        let again = SlotEffect.check(checks.number, checks.tracker.check, status.address, at: next)
-        guard health != before else { return [again] }
+        let probe = SlotEffect.check(checks.number, checks.tracker.check, status.address, at: next)
+        let again = checks.tracker.isFinished ? [] : [probe]
+        guard health != before else { return again }
         status.health = health
-        let changed: [SlotEffect] = [.log(.healthChanged(health, reason)), .serve(health == .healthy), again]
+        let changed: [SlotEffect] = [.log(.healthChanged(health, reason)), .serve(health == .healthy)] + again
         return health == .unhealthy ? changed + planRestart(now) : changed
     }
 
     /// Schedules the restart of an unhealthy replica. The delay, during which the replica may still recover, doubles with each
     /// restart.
     private mutating func planRestart(_ now: SlotTime) -> [SlotEffect] {
-        guard let policy = desired?.slot.service.restart else { return [] }
+        guard let policy = desired?.slot.service.restart, checks?.tracker.check.isReadinessOnly != true else {
+            return []
+        }
         var tracker = tracker ?? RestartTracker(policy: policy)
         switch tracker.exited(.init(status: Self.unknownStatus), at: now.instant) {
         case .leave(let why):

@@ -6,12 +6,9 @@ package import StellarSystem
 ///
 /// The caller must journal the operation first, and must not run two operations on one replica at the same time.
 package struct SlotRunner: Sendable {
-    /// The number of log lines shown when a replica fails to start: enough for an error message with its context, and short
-    /// enough for a terminal.
-    static let failureLogLines = 10
     /// How long to wait after a process exits before reading its log. A separate process writes the log, so the last lines can
     /// arrive late.
-    static let logDelay = Duration.milliseconds(30)
+    static let logDelay = Duration.milliseconds(100)
 
     package var runtime: any RuntimePort
     package var network: any NetworkPort
@@ -55,7 +52,7 @@ package struct SlotRunner: Sendable {
         var restartsInARow = 0
         /// The replica's health check, if any.
         package var check: HealthCheck?
-        /// For a process that was already running, the health last reported in the store.
+        /// The health last reported in the store, or the result of a first readiness probe.
         package var health: Health?
     }
 
@@ -113,10 +110,18 @@ package struct SlotRunner: Sendable {
         try await runtime.hasImage(service.image, snapshotter: service.snapshotter)
     }
 
-    /// The service's health check, or else the one that its image declares.
+    /// The service's health check, or else the one that its image declares, or else the readiness check.
     package func healthCheck(_ service: Service) async -> HealthCheck? {
-        if let check = service.healthCheck { return check.probe == .none ? nil : check }
-        return try? await probes.check(ofImage: service.image)
+        let imageCheck = service.healthCheck == nil ? try? await probes.check(ofImage: service.image) : nil
+        return service.effectiveCheck(imageCheck: imageCheck)
+    }
+
+    /// Runs a readiness check once, so that a server that is already listening is never reported as starting.
+    ///
+    /// - Returns: nil if `check` is not a readiness check.
+    func readiness(of id: ContainerID, check: HealthCheck?, address: IPv4Address?) async -> Health? {
+        guard let check, check.isReadinessOnly else { return nil }
+        return await probes.run(check, id, at: address) == .healthy ? .healthy : .starting
     }
 
     func ensureImage(_ service: Service, progress: @escaping @Sendable (PullStep) -> Void) async throws {
@@ -202,7 +207,7 @@ package struct SlotRunner: Sendable {
             return done
         }
         try await clock.sleep(for: Self.logDelay)
-        let log = await files.lastLines(slot.id, count: Self.failureLogLines, since: start)
+        let log = await files.lastLines(slot.id, count: SlotFailure.logLines, since: start)
         throw SlotFailure(
             id: slot.id,
             code: .aborted,

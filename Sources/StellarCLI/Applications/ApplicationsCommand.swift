@@ -38,6 +38,7 @@ extension Verb {
             reporter.printLogs()
             if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
             var failure = Failure(error, status: .notRunning)
+            if let replica = reporter.model.failedWithLog { failure.notes.append("Full log: sctl logs \(replica)") }
             guard let app, await !exists(app) else { throw failure }
             failure.notes.append("nothing was created")
             failure.status = SctlExit(error.code)

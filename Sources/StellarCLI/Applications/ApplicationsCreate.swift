@@ -8,11 +8,11 @@ import SwiftProtobuf
 struct ApplicationsCreate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "create",
-        abstract: "Deploy an app from its file; returns when all of it runs.",
+        abstract: "Deploy an app from its file; returns when it is ready.",
         usage: "sctl [global options] applications create --file <path> [--dry-run] [--progress <form>]",
         discussion: """
-            sctl checks the file first and reports all errors at once. Progress goes to stderr. If a replica does not run, \
-            sctl prints the reason and the last lines of its output, and the exit code is \
+            sctl checks the file first and reports all errors at once. Progress goes to stderr. If a replica does not become \
+            ready, sctl prints the reason and the last 20 lines of its output, and the exit code is \
             \(SctlExit.notRunning.rawValue). Replicas that wait for an unreachable node are named; that is no failure.
 
               sctl apps create -f shop.json             also to change the app
@@ -59,9 +59,10 @@ struct ApplicationsCreate: Verb {
         }
         try await wait(waiting)
         try await reportApp(request.name)
-        // A replica can still crash after the deploy has returned, so tell the user how to check.
-        if progress.progress != .none, !reported.slots.isEmpty {
-            console.note("whether it keeps running: sctl why \(request.name)")
+        // The daemon has already reported an app that has URLs.
+        let hasURL = reported.notes.contains { $0.hasPrefix("Deployed ") }
+        if progress.progress != .none, !reported.slots.isEmpty, !hasURL {
+            console.note("Deployed \(request.name)")
         }
     }
 }

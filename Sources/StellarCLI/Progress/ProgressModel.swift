@@ -35,11 +35,16 @@ struct ProgressModel {
     /// The last log lines of each replica that failed.
     private(set) var logs: [(slot: String, lines: [String])] = []
 
+    /// The messages that are not about one replica, such as URLs and warnings.
+    private(set) var notes: [String] = []
+
     private var slotIndex: [String: Int] = [:]
     private var downloadIndex: [String: Int] = [:]
 
     /// Whether any replica has failed, even if a rollback has since removed it.
     private(set) var hasFailed = false
+    /// The first failed replica that printed something.
+    private(set) var failedWithLog: String?
     /// The replicas that are waiting for their node. Each one's `message` gives the reason.
     var waiting: [Slot] {
         slots.filter { slot in
@@ -57,9 +62,13 @@ struct ProgressModel {
         if !event.slot.isEmpty, let line = applySlot(event) { lines.append(line) }
         if !event.log.isEmpty {
             logs.append((event.slot, event.log))
+            if ReplicaState(rawValue: event.state) == .failed { failedWithLog = failedWithLog ?? event.slot }
             lines += event.log.map { Self.logLine(event.slot, $0) }
         }
-        if event.slot.isEmpty, event.layerStatus.isEmpty, !event.message.isEmpty { lines.append(event.message) }
+        if event.slot.isEmpty, event.layerStatus.isEmpty, !event.message.isEmpty {
+            lines.append(event.message)
+            if notes.count < Self.limit { notes.append(event.message) }
+        }
         return lines
     }
 

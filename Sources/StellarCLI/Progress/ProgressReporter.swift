@@ -66,6 +66,8 @@ final class ProgressReporter: Sendable {
         defer {
             draw()
             console.writeError(TerminalPainter.showCursor)
+            // The frame has no room for these, and would cut them off.
+            for note in model.notes { console.note(note) }
         }
         return try await withThrowingTaskGroup(of: Result?.self) { group in
             group.addTask { try await work() }

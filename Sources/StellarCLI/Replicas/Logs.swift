@@ -16,7 +16,8 @@ struct Logs: Verb {
               sctl logs -n 100 shop.web         the last lines of each replica of a service
               sctl logs --since 10m shop.web.0  one replica, the last ten minutes
 
-            A node keeps the last log of a replica for a day after it was removed.
+            A replica's log includes its earlier containers. The log of a removed replica is kept for 7 days; name the \
+            replica to see it.
             """
     )
 

@@ -85,9 +85,12 @@ extension AppDecoder {
     }
 
     /// The protocol: a name in any case, or a number of the API's enum, which `apps inspect --format json` of some
-    /// versions prints. The default is tcp. (In the original's files, tcp was 0, unlike in its output.)
+    /// versions prints. The default is http with a host, and tcp without one. (In the original's files, tcp was 0, unlike in its output.)
     private mutating func kind(_ fields: DocumentReader.Fields) -> Endpoint.Kind? {
-        guard let node = fields.node("protocol") else { return .tcp }
+        guard let node = fields.node("protocol") else {
+            guard case .string(let host)? = fields.node("host")?.value else { return .tcp }
+            return host.isEmpty ? .tcp : .http
+        }
         let path = fields.path("protocol")
         switch node.value {
         case .string(let text):

@@ -73,7 +73,7 @@ extension AppDecoder {
             reader.integer(inner, "max_parallel", "a number of replicas", in: most).map { Int($0) } ?? 1
         policy.order = choice(inner, "order", "an order")
         policy.minHealthyTime =
-            reader.duration(inner, "min_healthy_time", in: .zero...Self.longestUpdate) ?? policy.minHealthyTime
+            reader.duration(inner, "min_healthy_time", in: .zero...Self.longestUpdate)
         policy.progressDeadline =
             reader.duration(inner, "progress_deadline", in: .seconds(1)...Self.longestUpdate) ?? policy.progressDeadline
         policy.onFailure = choice(inner, "on_failure", "an answer to a failure") ?? policy.onFailure

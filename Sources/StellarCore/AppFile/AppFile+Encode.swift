@@ -162,9 +162,7 @@ extension AppFile {
         var members = ObjectBuilder()
         if policy.maxParallel != plain.maxParallel { members.add("max_parallel", .number("\(policy.maxParallel)")) }
         if let order = policy.order { members.add("order", .string(order.rawValue)) }
-        if policy.minHealthyTime != plain.minHealthyTime {
-            members.add("min_healthy_time", duration: policy.minHealthyTime)
-        }
+        if let time = policy.minHealthyTime { members.add("min_healthy_time", duration: time) }
         if policy.progressDeadline != plain.progressDeadline {
             members.add("progress_deadline", duration: policy.progressDeadline)
         }

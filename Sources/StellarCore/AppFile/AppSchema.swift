@@ -72,7 +72,10 @@ enum AppSchema {
         required: ["service", "port"],
         [
             ("service", name.described("The first label of the SRV name.")),
-            ("protocol", .anyOf(.words(of: Endpoint.Kind.self), .integer(1...3)).described("The default is tcp.")),
+            (
+                "protocol",
+                .anyOf(.words(of: Endpoint.Kind.self), .integer(1...3)).described("http with a host, else tcp.")
+            ),
             ("host", .string.described("The host name that the proxy serves, for http.")),
             ("port", portNumber.described("The port in the container.")),
             ("config", http.described("Settings of the proxy, for http.")),
@@ -134,7 +137,7 @@ enum AppSchema {
     static let update = JSONSchema.object([
         ("max_parallel", .integer(1...AppFile.maximumReplicas).described("How many replicas change at once.")),
         ("order", .words(of: UpdatePolicy.Order.self).described("Whether the new replica starts first.")),
-        ("min_healthy_time", .duration.described("How long a new replica without a health check must run.")),
+        ("min_healthy_time", .duration.described("How long a new replica must run in a rollout.")),
         ("progress_deadline", .duration.described("How long the update may go without progress.")),
         ("on_failure", .words(of: UpdatePolicy.FailureAction.self).described("What to do if a replica fails.")),
     ])

@@ -64,6 +64,8 @@ public struct HealthCheck: Sendable, Hashable {
     public var startInterval: Duration
     /// Failures in a row that make a healthy replica unhealthy, 1 to 1000.
     public var retries: Int
+    /// Whether this is the implicit readiness check, which ends at its first success and never restarts a replica.
+    package var isReadinessOnly = false
 
     /// The default of ``interval``, as in Docker.
     public static let defaultInterval = Duration.seconds(30)

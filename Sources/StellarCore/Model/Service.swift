@@ -48,7 +48,8 @@ public struct Service: Sendable, Hashable {
     public var restart: RestartPolicy
     /// Upper limits of what each container may use.
     public var resources: Resources
-    /// The check of whether a replica works; nil is no check. See ``HealthCheck`` for what this release does with it.
+    /// The health check. If nil, the image's check is used. If the image has none, a replica with a TCP port is ready once the
+    /// port accepts connections.
     public var healthCheck: HealthCheck?
     /// How the replicas change to a new form of the service.
     public var update = UpdatePolicy()

@@ -23,12 +23,16 @@ public struct UpdatePolicy: Sendable, Hashable {
     /// nil is ``Order/startFirst``, or ``Order/stopFirst`` for a service with data on its nodes
     /// (``Service/hasDataOnNodes``): most programs cannot share their files with a second process.
     public var order: Order?
-    /// How long a new replica has to run before it counts as working, where nothing checks its health; up to 24 h.
-    public var minHealthyTime = Duration.seconds(5)
+    /// How long a new replica must run before a rollout continues, up to 24 h. If nil, a rollout continues as soon as the
+    /// replica's check passes, or after ``defaultMinHealthyTime`` if it has no check.
+    public var minHealthyTime: Duration?
     /// The longest time in which no further replica comes to work, 1 s to 24 h. The default is that of Nomad and Kubernetes.
     public var progressDeadline = Duration.seconds(600)
     /// What follows when a new replica does not work.
     public var onFailure = FailureAction.rollback
+
+    /// The default of ``minHealthyTime`` for a replica that has neither a health check nor a TCP port.
+    public static let defaultMinHealthyTime = Duration.seconds(5)
 
     /// Creates the default policy.
     public init() {}

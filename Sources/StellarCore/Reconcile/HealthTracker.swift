@@ -10,6 +10,8 @@
 ///
 /// The deadline of a start does not depend on how often a new process is checked, so frequent checks find out sooner that it
 /// works, and never that it does not. It has no clock and no timer.
+///
+/// The implicit readiness check has no deadline. It is unhealthy only while the process keeps listening on the wrong address.
 public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Duration == Duration {
     /// The check. It may change while the process runs.
     public let check: HealthCheck
@@ -19,6 +21,11 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
     public private(set) var failures = 0
     /// When a process that never was healthy counts as unhealthy.
     private let deadline: Moment
+    private let start: Moment
+    /// The time from ``start`` to the latest check.
+    private var age = Duration.zero
+    /// Since when the process has been listening only on other addresses or ports.
+    private var wrongAddressSince: Moment?
 
     /// Creates the tracker of a process.
     ///
@@ -29,12 +36,27 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
     public init(_ check: HealthCheck, start: Moment, health: Health = .starting) {
         self.check = check
         self.health = health
+        self.start = start
         deadline = start.advanced(by: check.startPeriod + check.interval * check.retries)
     }
 
     /// The time until the next check.
     public var pause: Duration {
-        health == .starting ? min(check.startInterval, check.interval) : check.interval
+        // Readiness probes back off, so that they add about a tenth to the start time of any process.
+        if check.isReadinessOnly { return min(max(age / 10, .milliseconds(10)), check.startInterval) }
+        return health == .starting ? min(check.startInterval, check.interval) : check.interval
+    }
+
+    /// Whether no more checks are needed.
+    package var isFinished: Bool { check.isReadinessOnly && health == .healthy }
+
+    /// Records a failed readiness check of a process that listens only on other addresses or ports.
+    package mutating func foundWrongAddress(now: Moment) {
+        failures += 1
+        age = start.duration(to: now)
+        let since = wrongAddressSince ?? now
+        wrongAddressSince = since
+        if since.duration(to: now) >= HealthCheck.wrongAddressLimit { health = .unhealthy }
     }
 
     /// Notes the outcome of a check.
@@ -45,7 +67,10 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
     public mutating func checked(isHealthy: Bool, now: Moment) {
         guard !isHealthy else { return (health, failures) = (.healthy, 0) }
         failures += 1
+        age = start.duration(to: now)
+        wrongAddressSince = nil
         switch health {
+        case _ where check.isReadinessOnly: health = .starting
         case .starting: if now >= deadline { health = .unhealthy }
         case .healthy: if failures >= check.retries { health = .unhealthy }
         case .unhealthy: break

@@ -11,6 +11,7 @@ struct ApplicationService: Sendable {
     var apps: Orchestrator
     var view: AppsView
     var proxy: ProxyService
+    var urlCheck: URLCheck
     /// Returns a description of each problem that this node currently has.
     var problems: @Sendable () async -> [String]
     var permissions = Permissions()
@@ -30,7 +31,8 @@ struct ApplicationService: Sendable {
             },
             .unary(StellarMethods.Application.create, checkedBy: permissions) {
                 (request: ApplicationCreateRequest, caller) in
-                try await create(request, by: caller, note: { _ in }, { _ in })
+                // Clients of the original give up after a few seconds, so do not wait for readiness.
+                try await create(request, by: caller, waitsUntilReady: false, note: { _ in }, { _ in })
                 bus.announce(app: request.name, "create")
             },
             .unary(StellarMethods.Application.delete, checkedBy: permissions) {
@@ -65,7 +67,7 @@ struct ApplicationService: Sendable {
                     try await writer.send(.with { ($0.node, $0.message) = (apps.context.node.id, text) })
                 }
                 try await respond(writer, to: call, warnsOfProblems: true, deploying: request.name) {
-                    try await create(request, by: call.caller, note: note, $0)
+                    try await create(request, by: call.caller, waitsUntilReady: true, note: note, $0)
                 }
                 bus.announce(app: request.name, "create")
             },
@@ -151,6 +153,7 @@ struct ApplicationService: Sendable {
     private func create(
         _ request: ApplicationCreateRequest,
         by caller: Caller,
+        waitsUntilReady: Bool,
         note: (String) async throws -> Void,
         _ progress: @escaping ProgressHandler
     ) async throws {
@@ -161,7 +164,12 @@ struct ApplicationService: Sendable {
         if !spec.servicesWithoutReplicas.isEmpty {
             for text in command.notes(given: await apps.commands.latest(app.name)) { try await note(text) }
         }
-        try await apps.commands.run(command, allowsEmptyVolumes: request.allowEmptyVolumes, progress)
+        try await apps.commands.run(
+            command,
+            allowsEmptyVolumes: request.allowEmptyVolumes,
+            waitsUntilReady: waitsUntilReady,
+            progress
+        )
         for text in apps.context.cache.current.apps[app.name]?.imageVolumeNotes ?? [] { try await note(text) }
     }
 
@@ -185,14 +193,20 @@ struct ApplicationService: Sendable {
         }
         // Warn about problems that may keep clients from reaching the replicas, although the command succeeded.
         var warnings = warnsOfProblems ? await problems().map { "\(node): \($0)" } : []
+        var urls: [String] = []
         if let app {
             let after = ProxyRoutes(apps.context.cache.current.apps.values)
             warnings += await proxy.warnings(afterDeploying: app, from: ProxyRoutes(before), to: after)
+            if let desired = apps.context.cache.current.apps[app] {
+                let reports = await urlCheck.reports(for: desired)
+                urls = reports.map(\.summary)
+                warnings += reports.flatMap(\.warnings).reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
+            }
         }
-        for warning in warnings {
+        for line in urls + warnings.map({ "warning: \($0)" }) {
             var message = ApplicationCreateProgress()
             message.node = node
-            message.message = "warning: \(warning)"
+            message.message = line
             try await writer.send(message)
         }
     }

@@ -77,7 +77,8 @@ struct NodeService: Sendable {
         }
         var service = try Service(request.service)
         service.name = id.service
-        try await apps.commands.run(.addReplica(id, service, node: apps.context.node.id)) { _ in }
+        try await apps.commands.run(.addReplica(id, service, node: apps.context.node.id), waitsUntilReady: false) { _ in
+        }
     }
 
     private func pull(

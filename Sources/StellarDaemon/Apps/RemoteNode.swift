@@ -2,6 +2,7 @@ import FoundationEssentials
 import StellarAPI
 import StellarAgent
 import StellarCore
+import StellarLogs
 import StellarRPC
 import StellarState
 import StellarStore
@@ -65,6 +66,30 @@ struct RemoteNode: AppNode {
     func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome {
         let request = PeerAppRestartRequest.with { $0.slots = ids.map(\.description) }
         return try await outcome(progress) { client, receive in try await client.restart(request, receive) }
+    }
+
+    func lastLines(of id: ContainerID, since: Int64) async -> [String] {
+        let request = ReplicaLogsRequest.with { request in
+            request.names = [id.description]
+            request.node = view.id
+            request.last = UInt32(SlotFailure.logLines)
+        }
+        let found = await clients.call([view], limit: PeerTimeout.quick) { client in
+            var records: [ReplicaLogRecord] = []
+            try await client.replicas.logs(request) { records += $0.records }
+            return records
+        }
+        let all = (try? found.first?.result.get()) ?? []
+        let run = all.last { $0.hasRun && $0.run.seconds <= since / 1000 }?.run
+        let records = all.drop { run != nil && $0.run != run }.map {
+            LogRecord(
+                time: $0.nanoseconds,
+                stream: $0.error ? .stderr : .stdout,
+                isEnd: !$0.partial,
+                text: Array($0.text)
+            )
+        }
+        return LogRecord.lines(of: records).suffix(SlotFailure.logLines)
     }
 
     /// Has no deadline. If the node dies, the connection's keepalive ends the call.

@@ -1,32 +1,56 @@
 import Glibc
+import StellarCore
 
-/// The logs of replicas that were removed: people ask for them after that.
+/// The logs of containers that were removed.
 struct EndedLogs: Sendable {
-    /// The next working day.
-    private static let lifetime: time_t = 24 * 3600
+    private static let lifetime: time_t = 7 * 24 * 3600
+    /// Keeps a frequent job from pushing out the logs of other services.
+    static let maximumPerService = 100
+    private static let maximum = 1000
 
-    /// One folder for each replica, with its last log.
+    /// Has a subdirectory for each container id.
     var directory: String
 
-    /// Keeps the log of a replica whose files are about to be removed.
-    func take(_ id: String, from folder: String) {
-        let names = ((try? Disk.names(in: folder)) ?? []).filter { $0 == "log" || $0.hasPrefix("log.") }
-        if !names.isEmpty {
-            let target = "\(directory)/\(id)"
-            try? Disk.removeDirectory(target)
-            try? Disk.makeDirectory(target, mode: 0o700)
-            for name in names { rename("\(folder)/\(name)", "\(target)/\(name)") }
+    /// Keeps the log of a container whose directory, `source`, is about to be removed.
+    func take(_ id: String, from source: String) {
+        let names = Self.logFiles(in: source)
+        guard !names.isEmpty else { return }
+        let target = "\(directory)/\(id)"
+        try? Disk.removeDirectory(target)
+        try? Disk.makeDirectory(target, mode: 0o700)
+        for name in names { rename("\(source)/\(name)", "\(target)/\(name)") }
+    }
+
+    /// Moves the log of an earlier container to the directory of a new one with the same id, which then appends to it.
+    func restore(_ id: String, to target: String) {
+        let source = "\(directory)/\(id)"
+        let names = Self.logFiles(in: source)
+        guard !names.isEmpty, Self.logFiles(in: target).isEmpty else { return }
+        for name in names { rename("\(source)/\(name)", "\(target)/\(name)") }
+        try? Disk.removeDirectory(source)
+    }
+
+    /// Removes the logs that have expired, and the oldest ones if there are too many.
+    func removeOld() {
+        let logs = ((try? Disk.names(in: directory)) ?? []).compactMap { id -> (time: time_t, id: String)? in
+            var status = stat()
+            return stat("\(directory)/\(id)", &status) == 0 ? (status.st_mtim.tv_sec, id) : nil
+        }
+        var kept = 0
+        var keptByService: [String: Int] = [:]
+        for log in logs.sorted(by: >) {
+            let service = ContainerID(log.id).map { "\($0.app).\($0.service)" } ?? ""
+            let hasRoom = kept < Self.maximum && keptByService[service, default: 0] < Self.maximumPerService
+            if hasRoom, time(nil) - log.time <= Self.lifetime {
+                kept += 1
+                keptByService[service, default: 0] += 1
+            } else {
+                try? Disk.removeDirectory("\(directory)/\(log.id)")
+            }
         }
     }
 
-    /// Removes logs that were kept for long.
-    func removeOld() {
-        for old in (try? Disk.names(in: directory)) ?? [] {
-            var status = stat()
-            let path = "\(directory)/\(old)"
-            if stat(path, &status) == 0, time(nil) - status.st_mtim.tv_sec > Self.lifetime {
-                try? Disk.removeDirectory(path)
-            }
-        }
+    private static func logFiles(in directory: String) -> [String] {
+        ((try? Disk.names(in: directory)) ?? []).filter { $0 == "log" || $0.hasPrefix("log.") }
     }
 }

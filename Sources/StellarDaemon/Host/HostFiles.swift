@@ -38,6 +38,7 @@ struct HostFiles: FilesPort {
         let hosts = Self.hosts(slot, address: address)
         try await NIOThreadPool.singleton.runIfActive {
             try Disk.makeDirectory(directory)
+            EndedLogs(directory: ended).restore(slot.id.description, to: directory)
             try Disk.replace(files.hosts, with: hosts)
             try Disk.replace(files.hostname, with: "\(slot.service.hostname ?? slot.id.description)\n")
             try Disk.replace(files.resolvConf, with: ProcFile.read(shared) ?? "")
@@ -105,28 +106,11 @@ struct HostFiles: FilesPort {
     func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] {
         let path = files(id).log
         let records = try? await NIOThreadPool.singleton.runIfActive {
+            let start = LogStarts.read(of: path).last { $0 / 1_000_000 <= since } ?? 0
             var reader = LogReader(path)
-            return reader.last(count) { $0.time == 0 || $0.time >= since * 1_000_000 }
+            return reader.last(count) { $0.time == 0 || $0.time >= start }
         }
-        return Self.lines(records ?? [])
-    }
-
-    /// Lines of a log are cut to this much in an error.
-    private static let maximumLineCharacters = 400
-
-    /// Lines for an error; empty ones say nothing.
-    static func lines(_ records: [LogRecord]) -> [String] {
-        records.flatMap { record in
-            // What a program writes over its own line is a line here.
-            String(decoding: record.text, as: UTF8.self).split(whereSeparator: \.isNewline)
-        }.map { line in
-            // What a program writes must not move the reader's cursor.
-            String(
-                line.unicodeScalars.filter { $0.value >= 0x20 && $0.value != 0x7f || $0 == "\t" }.prefix(
-                    maximumLineCharacters
-                ).map(Character.init)
-            )
-        }
+        return LogRecord.lines(of: records ?? []).suffix(count)
     }
 
     /// The container's own names lead to its address, as other containers see it.

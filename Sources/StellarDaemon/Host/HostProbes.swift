@@ -1,4 +1,5 @@
 import NIOCore
+import NIOPosix
 import StellarAgent
 import StellarCore
 import StellarNet
@@ -25,6 +26,10 @@ struct HostProbes: ProbePort {
     func run(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {
         guard let freezer else { return await probe(check, id, at: address) }
         return await freezer.unlessFrozen(id) { await probe(check, id, at: address) } ?? .unknown
+    }
+
+    func listeningSockets(ofProcess pid: UInt32) async -> [Listener] {
+        (try? await NIOThreadPool.singleton.runIfActive { PortHolder.listeners(ofProcess: pid) }) ?? []
     }
 
     private func probe(_ check: HealthCheck, _ id: ContainerID, at address: IPv4Address?) async -> ProbeResult {

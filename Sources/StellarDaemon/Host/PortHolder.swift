@@ -1,4 +1,5 @@
 import Glibc
+import StellarAgent
 import StellarCore
 import StellarSystem
 
@@ -35,6 +36,28 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
             guard port.ports.contains(number) else { return false }
             guard let address = IPv4Address(table: address) else { return false }
             return port.place.takes(address) && address != gateway
+        }
+    }
+
+    /// The listening TCP sockets in the network namespace of a process.
+    static func listeners(ofProcess pid: UInt32) -> [Listener] {
+        ["tcp", "tcp6"].flatMap { listeners(table: ProcFile.read("/proc/\(pid)/net/\($0)") ?? "") }
+    }
+
+    /// The listening sockets in the content of `/proc/net/tcp` or `tcp6`.
+    static func listeners(table: String) -> [Listener] {
+        rows(table: table, state: listening).map { row in
+            let words = IPv4Address.words(table: row.address)
+            let isIPv6 = words.count > 1 && words.dropLast() != [0, 0, 0xFFFF]
+            guard isIPv6 else {
+                return Listener(host: IPv4Address(table: row.address)?.description ?? "?", port: row.port)
+            }
+            let groups = words.flatMap { [($0 ?? 0) >> 16, ($0 ?? 0) & 0xFFFF] }
+            let rest = groups.drop { $0 == 0 }.map { String($0, radix: 16) }
+            return Listener(
+                host: "[\(rest.count < groups.count ? "::" : "")\(rest.joined(separator: ":"))]",
+                port: row.port
+            )
         }
     }
 
@@ -81,14 +104,18 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
         state: Substring,
         where matches: (Substring, UInt16) -> Bool
     ) -> [UInt64] {
+        rows(table: table, state: state).filter { matches($0.address, $0.port) }.map(\.inode)
+    }
+
+    private static func rows(table: String, state: Substring) -> [(address: Substring, port: UInt16, inode: UInt64)] {
         table.split(separator: "\n").dropFirst().compactMap { line in
             let fields = line.split(separator: " ")
             guard fields.count > 9, fields[3] == state,
                 let colon = fields[1].lastIndex(of: ":"),
                 let port = UInt16(fields[1][fields[1].index(after: colon)...], radix: 16),
-                matches(fields[1][..<colon], port)
+                let inode = UInt64(fields[9])
             else { return nil }
-            return UInt64(fields[9])
+            return (fields[1][..<colon], port, inode)
         }
     }
 
@@ -112,12 +139,16 @@ extension IPv4Address {
     /// Reads an address of `/proc/net/tcp` or `tcp6`: one or four 32-bit words in the machine's byte order. Of IPv6 addresses it
     /// accepts only `::` and `::ffff:a.b.c.d` (RFC 4291, section 2.5.5.2).
     fileprivate init?(table text: Substring) {
-        let words = stride(from: 0, to: text.count, by: 8).map { start in
-            UInt32(text.dropFirst(start).prefix(8), radix: 16).map(UInt32.init(bigEndian:))
-        }
+        let words = Self.words(table: text)
         guard let last = words.last ?? nil,
             words.count == 1 || words == [0, 0, 0, 0] || words == [0, 0, 0xFFFF, last]
         else { return nil }
         self.init(rawValue: last)
+    }
+
+    fileprivate static func words(table text: Substring) -> [UInt32?] {
+        stride(from: 0, to: text.count, by: 8).map { start in
+            UInt32(text.dropFirst(start).prefix(8), radix: 16).map(UInt32.init(bigEndian:))
+        }
     }
 }

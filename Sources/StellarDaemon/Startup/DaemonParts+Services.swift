@@ -59,6 +59,11 @@ extension DaemonParts {
                 apps: apps,
                 view: runtime.controlPlane.view,
                 proxy: proxyService,
+                urlCheck: URLCheck(
+                    proxy: traffic.proxy,
+                    cluster: operations,
+                    localAddresses: AddressDetection.candidates().map(\.address)
+                ),
                 problems: { await problems.current(.containers) },
                 permissions: control.permissions,
                 bus: bus

@@ -24,18 +24,22 @@ package struct CommandRunner: Sendable {
     private var checks: CommandChecks { CommandChecks(context: context) }
     private var images: ImageResolver { ImageResolver(context: context) }
 
-    /// Runs a command and waits for any rollout that it starts. Both continue even if the calling task is cancelled.
+    /// Runs a command, and waits for any rollout that it starts and until its replicas are ready. The command and the rollout
+    /// continue even if the calling task is cancelled.
     ///
     /// If an image cannot be pulled, nothing changes. If a replica fails to start, the others go on and the agent retries it. A
     /// new app is deleted again if none of its replicas started.
     ///
-    /// - Parameter allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
+    /// - Parameters:
+    ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
+    ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
     /// - Throws: ``AppError``, also if the rollout was rolled back, paused or superseded.
     @discardableResult
     package func run(
         _ command: AppCommand,
         allowsEmptyVolumes: Bool = false,
+        waitsUntilReady: Bool = true,
         _ progress: @escaping ProgressHandler
     ) async throws -> AppVersion.Write? {
         // Check the user's permissions first, so that an unauthorized user cannot cancel another user's pending deploy. The
@@ -49,18 +53,28 @@ package struct CommandRunner: Sendable {
             isRestricted: !requester.isAdmin,
             allowsEmptyVolumes: allowsEmptyVolumes
         )
-        return try await rollouts.watching(command, progress) {
-            try await context.withApp(command.app) {
+        var readiness: ReadinessWait?
+        let write = try await rollouts.watching(command, progress) {
+            let result: (write: AppVersion.Write?, readiness: ReadinessWait?) = try await context.withApp(command.app) {
                 try checks.checkAccess(for: command)
                 if let spec = command.spec(given: cache.apps[command.app]) { try await checks.checkConflicts(of: spec) }
                 switch command {
-                case .delete where isCancelled && cache.apps[command.app] == nil: return nil
-                case .delete: return try await delete(command, progress)
-                case .rollout: return try await commitWithoutScheduling(command).records.version.command
+                case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
+                case .delete: return (try await delete(command, progress), nil)
+                case .rollout: return (try await commitWithoutScheduling(command).records.version.command, nil)
                 default: return try await execute(record, progress)
                 }
             }
+            readiness = result.readiness
+            return result.write
         }
+        // Wait without the per-app lock, so that another command can correct or delete an app that never becomes ready.
+        if waitsUntilReady, let failure = try await readiness?.run(after: write, progress),
+            let error = SlotFailure.error([failure], withLog: true)
+        {
+            throw AppError(of: error)
+        }
+        return write
     }
 
     /// Computes the app's state before and after a command, without changing anything.
@@ -186,16 +200,27 @@ package struct CommandRunner: Sendable {
     private func execute(
         _ record: PendingCommand.Record,
         _ progress: @escaping ProgressHandler
-    ) async throws -> AppVersion.Write {
+    ) async throws -> (write: AppVersion.Write?, readiness: ReadinessWait?) {
         try await pending.publishing(record) {
             let (previous, desired, records) = try await scheduleAndCommit(record, progress)
             // Send the new revision to the nodes, unless the command started or changed a rollout. In that case the rollout
             // controller sends each batch.
-            if desired.rollout == nil || desired.rollout == previous?.rollout {
-                let plan = AppPlan(from: previous, to: desired)
-                try await dispatch(records, plan, isNewApp: previous == nil, record.command.occasion, progress)
+            guard desired.rollout == nil || desired.rollout == previous?.rollout else {
+                return (records.version.command, nil)
             }
-            return records.version.command
+            let plan = AppPlan(from: previous, to: desired)
+            let reached = try await dispatch(
+                records,
+                plan,
+                isNewApp: previous == nil,
+                record.command.occasion,
+                progress
+            )
+            // A deploy answers for all of the app's replicas, and a scale or start only for the ones that it adds.
+            let hasSpec = record.command.spec(given: previous) != nil
+            let ids = reached.filter { hasSpec ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
+                .filter { desired.rollout?.isChanging($0.service) != true }
+            return (records.version.command, ReadinessWait(for: ids, of: desired, context: context))
         }
     }
 
@@ -245,16 +270,19 @@ package struct CommandRunner: Sendable {
         throw AppError.tooManyConflicts(name)
     }
 
+    /// - Returns: the steps of `plan` whose nodes were reached.
     private func dispatch(
         _ records: AppRecords,
         _ plan: AppPlan,
         isNewApp: Bool,
         _ occasion: Occasion,
         _ progress: @escaping ProgressHandler
-    ) async throws {
+    ) async throws -> [AppPlan.Step] {
         let outcome = await context.dispatcher.apply(records, plan, on: Set(plan.nodes), occasion, progress)
         try context.dispatcher.checkNotSuperseded(outcome, app: records.app)
-        guard let error = SlotFailure.error(outcome.failures, withLog: true) else { return }
+        guard let error = SlotFailure.error(outcome.failures, withLog: true) else {
+            return plan.steps.filter { !outcome.unreachable.contains($0.slot.id) }
+        }
         let hasRun =
             outcome.failures.count < plan.steps.count { $0.action == .create }
             || outcome.failures.contains(where: \.hasRun)

@@ -1,12 +1,8 @@
 package import StellarCore
 package import StellarState
-import StellarSystem
 
 /// Restarts replicas. This does not change the desired state.
 package struct ReplicaRestarter: Sendable {
-    /// Extra time for the result of a health check to arrive from another node.
-    private static let reportTimeout = Duration.seconds(5)
-
     let context: OrchestratorContext
 
     /// Replaces the container of a replica on this node.
@@ -16,8 +12,8 @@ package struct ReplicaRestarter: Sendable {
 
     /// Restarts an app, a service or a replica on the reachable nodes.
     ///
-    /// Replicas restart in batches, and each batch waits until the previous one is healthy. After a failure, the remaining
-    /// replicas are left running.
+    /// Replicas restart in batches, and each batch waits until the previous one is ready. After a failure, the remaining
+    /// replicas are left running. It is an error if none of the replicas' nodes can be reached.
     package func restart(_ name: String, _ progress: @escaping ProgressHandler) async throws {
         let selection = try Selection(parsing: name)
         try await context.withApp(selection.app) {
@@ -40,6 +36,7 @@ package struct ReplicaRestarter: Sendable {
                 )
             }
             var failures: [SlotFailure] = []
+            var isAnyReached = false
             for batch in Self.batches(of: selected).map({ $0.sorted() }) {
                 if let failed = failures.first {
                     let message = "not restarted, because of \(failed.id): \(failed.reason)"
@@ -50,11 +47,22 @@ package struct ReplicaRestarter: Sendable {
                     }
                     continue
                 }
-                failures = await context.dispatcher.restart(batch, on: desired.assignment, progress)
+                let outcome = await context.dispatcher.restart(batch, on: desired.assignment, progress)
+                failures = outcome.failures
+                let restarted = batch.filter { !outcome.unreachable.contains($0) }
+                isAnyReached = isAnyReached || !restarted.isEmpty
                 guard failures.isEmpty else { continue }
-                failures = await context.observingReplicas { await waitUntilHealthy(batch, of: desired, wokenBy: $0) }
+                let wait = ReadinessWait(for: restarted, of: desired, context: context)
+                if let failure = try await wait.run(after: nil, progress) { failures = [failure] }
             }
             if let error = SlotFailure.error(failures, withLog: true) { throw error }
+            guard isAnyReached else {
+                let nodes = Set(selected.compactMap { desired.assignment[$0] }).sorted().joined(separator: ", ")
+                throw AppError(
+                    .unavailable,
+                    "\(name) was not restarted: cannot reach \(nodes) (see: sctl cluster nodes)"
+                )
+            }
         }
     }
 
@@ -70,43 +78,5 @@ package struct ReplicaRestarter: Sendable {
             }
         }
         return batches
-    }
-
-    /// Waits for the health checks of the replicas `ids`, and returns a failure for each one that did not become healthy in
-    /// time.
-    ///
-    /// - Parameter alarm: wakes the wait whenever a replica's status changes.
-    private func waitUntilHealthy(
-        _ ids: [ContainerID],
-        of desired: DesiredApp,
-        wokenBy alarm: Alarm
-    ) async -> [SlotFailure] {
-        let clock = context.clock
-        let available = await context.nodes().availableIDs
-        // Compute how long to wait from each service's health check. If the spec has none, the image may define one whose
-        // timings only the replica's node knows, so assume the default timings.
-        let checks = ids.map { desired.app.service(named: $0.service)?.healthCheck ?? HealthCheck(probe: .none) }
-        let limit = checks.map { $0.startPeriod + $0.interval * $0.retries + $0.timeout }.max() ?? .zero
-        let end = clock.now + limit + Self.reportTimeout
-        while !Task.isCancelled {
-            let statuses = ids.compactMap { id -> (id: ContainerID, status: ReplicaStatus)? in
-                guard let node = desired.assignment[id], available.contains(node) else { return nil }
-                return context.store.status(of: id, on: node).map { (id, $0) }
-            }
-            if clock.now >= end || !statuses.contains(where: { $0.status.health == .known(.starting) }) {
-                return statuses.filter { $0.status.health ?? .known(.healthy) != .known(.healthy) }.map { id, status in
-                    let hint =
-                        status.health == .known(.starting) ? "; raise start_period if it needs longer to start" : ""
-                    return SlotFailure(
-                        id: id,
-                        code: .aborted,
-                        reason: "it is not healthy: \(status.healthReason ?? "")\(hint)"
-                    )
-                }
-            }
-            alarm.set(end)
-            await alarm.wait()
-        }
-        return []
     }
 }

@@ -240,6 +240,7 @@ extension ReplicaStatus {
     /// - Parameter age: how long the replica's current process has been running.
     fileprivate func isReady(after age: Duration, _ service: Service) -> Bool {
         guard state == .known(.running) else { return state == .known(.stopped) && isOver == true }
-        return health.map { $0 == .known(.healthy) } ?? (age >= service.update.minHealthyTime)
+        let minimumAge = service.update.minHealthyTime ?? UpdatePolicy.defaultMinHealthyTime
+        return health.map { $0 == .known(.healthy) } ?? (age >= minimumAge)
     }
 }

@@ -64,7 +64,7 @@ struct RolloutDriver {
             if retriesFailed {
                 retriesFailed = false
                 let failed = replicas.filter { [.known(.failed), .known(.restarting)].contains($0.status?.state) }
-                failures = await context.dispatcher.restart(failed.map(\.id), on: desired.assignment, progress)
+                failures = await context.dispatcher.restart(failed.map(\.id), on: desired.assignment, progress).failures
             } else if let failure = failures.first(where: { failure in replicas.contains { $0.id == failure.id } }),
                 desired.app.service(named: failure.id.service)?.update.onFailure != .proceed
             {
@@ -182,7 +182,7 @@ struct RolloutDriver {
             }
         case .failed(let id, let reason):
             guard await !postpone(id, among: replicas) else { return }
-            let log = replicas.first { $0.id == id }?.status?.output ?? []
+            let log = watcher == nil ? [] : await context.dispatcher.lastLines(of: id, on: desired.assignment)
             progress(
                 SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .failed, message: reason, log: log)
             )

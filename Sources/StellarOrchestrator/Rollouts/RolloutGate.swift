@@ -1,10 +1,10 @@
 import StellarCore
 import StellarState
 
-/// Decides whether a rolling update may continue with its next batch.
+/// Decides whether replicas are ready, so that a rolling update may continue with its next batch or a command may return.
 ///
-/// All updated replicas must be ready, including those of earlier batches. A replica is ready when its health check passes. Without
-/// a health check, it must have run for `min_healthy_time` or have finished its job.
+/// All updated replicas must be ready, including those of earlier batches. A replica is ready when its health check or readiness
+/// check passes and it has run for `min_healthy_time`, or when it has finished its job.
 struct RolloutGate: Sendable {
     typealias Instant = ContinuousClock.Instant
 
@@ -39,7 +39,7 @@ struct RolloutGate: Sendable {
     private var overdue: Set<ContainerID> = []
     /// When the number of ready replicas last changed. `progress_deadline` counts from here.
     private var lastProgress: Instant
-    /// The earliest time at which a pending replica without a health check reaches `min_healthy_time`. Each verdict updates
+    /// The earliest time at which a pending replica reaches `min_healthy_time`. Each verdict updates
     /// it, so that the driver knows when to check again.
     private(set) var nextReady: Instant?
 
@@ -71,7 +71,7 @@ struct RolloutGate: Sendable {
                 continue
             }
             let last = replica.status.map { ": \($0.healthReason ?? $0.summary)" } ?? ""
-            return .failed(replica.id, "it did not come to work within \(limit)\(last)")
+            return .failed(replica.id, "it was not ready within \(limit) (progress_deadline)\(last)")
         }
         return pending.isEmpty ? .passed : .wait(pending.map(\.id))
     }
@@ -81,12 +81,21 @@ struct RolloutGate: Sendable {
         let update = replica.service.update
         let left = max((update.progressDeadline - (now - lastProgress)).components.seconds, 0)
         let step: Int64 = left > 60 ? 30 : 10
-        let condition =
-            replica.status?.health == nil
-            ? "it must run for \(GoDuration.format(update.minHealthyTime))"
-            : "not healthy yet" + (replica.status?.healthReason.map { ": \($0)" } ?? "")
         let time = GoDuration.format(.seconds((left + step - 1) / step * step))
-        return "new; waits until it works, \(time) left; \(condition)"
+        return "waiting until it is ready, \(time) left; \(condition(of: replica))"
+    }
+
+    private func condition(of replica: Replica) -> String {
+        guard let status = replica.status, status.state == .known(.running) else { return "it is not running yet" }
+        guard status.health == nil || status.health == .known(.healthy) else {
+            return status.healthReason ?? "its check has not passed yet"
+        }
+        return "it must run for \(GoDuration.format(minimumAge(of: replica)))"
+    }
+
+    private func minimumAge(of replica: Replica) -> Duration {
+        replica.service.update.minHealthyTime
+            ?? (replica.status?.health == nil ? UpdatePolicy.defaultMinHealthyTime : .zero)
     }
 
     private mutating func state(of replica: Replica, now: Instant) -> State {
@@ -103,11 +112,10 @@ struct RolloutGate: Sendable {
         }
         if runs[replica.id]?.pid != status.pid { runs[replica.id] = (status.pid, now) }
         switch status.health {
-        case .known(.healthy): return .ready
         case .known(.unhealthy): return .failed("it is unhealthy: \(status.healthReason ?? "")")
         case .known(.starting), .unknown: return .pending
-        case nil:
-            let ready = (runs[replica.id]?.since ?? now) + replica.service.update.minHealthyTime
+        case .known(.healthy), nil:
+            let ready = (runs[replica.id]?.since ?? now) + minimumAge(of: replica)
             if ready <= now { return .ready }
             nextReady = min(nextReady ?? ready, ready)
             return .pending

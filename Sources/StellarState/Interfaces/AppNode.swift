@@ -28,6 +28,10 @@ package protocol AppNode: Sendable {
     ) async throws -> AppOutcome
     /// Restarts the processes of these replicas.
     func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome
+    /// The last ``SlotFailure/logLines`` lines of a replica's output; empty if the node does not answer in time.
+    ///
+    /// - Parameter since: a time in milliseconds since 1970. The lines start with the process that was running then.
+    func lastLines(of id: ContainerID, since: Int64) async -> [String]
     /// Performs a volume operation, such as a copy or move, on the node. This call is not idempotent, and can take hours.
     ///
     /// - Returns: the app's volume claims and the statuses that changed, for the caller's store.
@@ -95,6 +99,8 @@ package struct AppOutcome: Sendable, Hashable {
     package var superseded: AppVersion.Write?
     /// The node's latest status records for the app's replicas.
     package var statuses: [StoreEntry]
+    /// The replicas whose node could not be reached.
+    package var unreachable: Set<ContainerID> = []
     /// The paths that each pulled image declares as volumes.
     package var imageVolumes: [String: [String]] = [:]
 

@@ -2,6 +2,9 @@ package import StellarCore
 
 /// The reason why a replica is not running.
 package struct SlotFailure: DaemonError, Sendable, Hashable {
+    /// The number of log lines that a failed deploy shows.
+    package static let logLines = 20
+
     package var id: ContainerID
     package var code: ErrorCode
     /// One line that says what failed and how to fix it.

@@ -71,8 +71,14 @@ struct ClusterPartitionTests {
             try await cluster.split([[isolated]])
             try await first.sctl("volumes", "move", "shop.db", "--to", target.name)
             _ = try await target.exec("shop.db.0", "sh", "-c", "echo second >> /data/ready")
-            try await isolated.sctl("apps", "scale", "shop.web", "4")
+            // The new replica cannot reach the database, so the command returns only after the partition.
+            async let scale = isolated.sctl("apps", "scale", "shop.web", "4")
+            try await eventually("the isolated node has scaled", within: .seconds(180), every: .seconds(1)) {
+                let text = try await isolated.sctl("apps", "inspect", "shop")
+                return Set(text.matches(of: /shop\.web\.\d+/).map(\.output)).count == 4 ? true : nil
+            }
             try await heal(cluster, replicas: 4)
+            _ = try await scale
             #expect(try await !home.running().contains("shop.db.0"))
             #expect(try await target.exec("shop.db.0", "cat", "/data/ready").output == "first\nsecond\n")
         }

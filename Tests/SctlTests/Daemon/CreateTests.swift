@@ -10,7 +10,7 @@ import Testing
 struct CreateTests {
     static let file =
         #"{"name": "example", "services": [{"name": "redis", "image": "docker.io/library/redis:alpine"}]}"#
-    private static let hint = "whether it keeps running: sctl why example\n"
+    private static let hint = "Deployed example\n"
 
     private static func progress(_ change: (inout ApplicationCreateProgress) -> Void) -> ApplicationCreateProgress {
         var progress = ApplicationCreateProgress()
@@ -93,6 +93,7 @@ struct CreateTests {
                 transcript.error.contains("example.redis.0 | starting\u{FFFD}[31m\nexample.redis.0 | no such file\n")
             )
             #expect(transcript.error.contains("Error: example.redis.0: exited with code 1"))
+            #expect(transcript.error.contains("Full log: sctl logs example.redis.0\n"))
             let log = transcript.error.split(separator: "\n").count { $0.hasSuffix("no such file") }
             #expect(log == 1, "reported once")
         }

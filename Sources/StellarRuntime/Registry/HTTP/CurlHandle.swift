@@ -37,6 +37,13 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
         set(CURLOPT_URL, request.url)
         CCurl_setList(handle, CURLOPT_HTTPHEADER, headers)
         configure(request)
+        // The empty host and port match any URL (CURLOPT_CONNECT_TO(3)).
+        let destination = request.destination.flatMap { curl_slist_append(nil, "::\($0)") }
+        defer { curl_slist_free_all(destination) }
+        if let destination {
+            CCurl_setList(handle, CURLOPT_CONNECT_TO, destination)
+            set(CURLOPT_NOPROXY, "*")
+        }
         reason.pointee = 0
         CCurl_setPointer(handle, CURLOPT_ERRORBUFFER, reason)
         let context = Unmanaged.passUnretained(transfer).toOpaque()

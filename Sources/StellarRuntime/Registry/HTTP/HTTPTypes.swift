@@ -17,6 +17,8 @@ package struct HTTPRequest: Sendable {
     package var timeouts: HTTPTimeouts
     /// Whether the request may go to a loopback or link-local address. Turn it off for a URL that a server chose.
     package var allowsLocalAddresses = true
+    /// Sends the request to this `address:port`, without resolving the URL's host or using a proxy.
+    package var destination: String?
 
     package init(
         _ method: Method = .get,

@@ -1,0 +1,38 @@
+package import StellarCore
+
+/// A listening TCP socket in a container.
+package struct Listener: Sendable, Hashable, CustomStringConvertible {
+    /// The local address, such as `127.0.0.1` or `[::]`.
+    package var host: String
+    package var port: UInt16
+
+    package init(host: String, port: UInt16) {
+        self.host = host
+        self.port = port
+    }
+
+    package var description: String { "\(host):\(port)" }
+}
+
+extension ProbeResult {
+    /// The most sockets that a message lists.
+    private static let shownListeners = 5
+    /// The address of the cluster's resolver inside containers. Its socket is not the app's.
+    private static let resolverHost = "127.0.0.11"
+
+    /// Explains a failed readiness check of `address` and `port`, given the sockets that the container listens on.
+    package static func notReady(port: UInt16, address: IPv4Address?, listeners: [Listener]) -> ProbeResult {
+        let own = Set(listeners.filter { $0.host != resolverHost }).sorted { ($0.port, $0.host) < ($1.port, $1.host) }
+        guard !own.isEmpty else { return .unhealthy("nothing is listening on port \(port)") }
+        let onPort = own.filter { $0.port == port }
+        // The process may have opened the port just after the probe.
+        if onPort.contains(where: { $0.host == "0.0.0.0" || $0.host == address?.description }) {
+            return .unhealthy("port \(port) is open but does not accept connections")
+        }
+        let shown = (onPort.isEmpty ? own : onPort).prefix(shownListeners).map(\.description).joined(separator: ", ")
+        let advice = onPort.isEmpty ? "0.0.0.0:\(port), or correct the port in the app file" : "0.0.0.0"
+        return .wrongAddress(
+            "not reachable on port \(port). The process is listening on \(shown). Make it listen on \(advice)"
+        )
+    }
+}

@@ -1,0 +1,48 @@
+extension Service {
+    /// The port that must accept connections before a replica without a health check is ready.
+    ///
+    /// This is the port of the first HTTP endpoint, or else of the first TCP endpoint or published TCP port. The other ports
+    /// are not checked, because they are often optional.
+    package var readinessPort: UInt16? {
+        guard network else { return nil }
+        let endpoint = endpoints.first { $0.protocol == .http } ?? endpoints.first { $0.protocol == .tcp }
+        return endpoint?.port ?? ports.first { $0.transport == .tcp }?.containerPort
+    }
+
+    /// The check that runs against the service's replicas: its own, or else the image's, or else the readiness check.
+    package func effectiveCheck(imageCheck: HealthCheck?) -> HealthCheck? {
+        guard var check = healthCheck ?? imageCheck else { return readinessPort.map(HealthCheck.readiness(port:)) }
+        if case .http(var request) = check.probe {
+            let given = Set(request.headers.keys.map { $0.lowercased() })
+            for (name, value) in proxyHeaders(port: request.port) where !given.contains(name.lowercased()) {
+                request.headers[name] = value
+            }
+            check.probe = .http(request)
+        }
+        return check.probe == .none ? nil : check
+    }
+
+    /// The headers that make a request to `port` look as if it came through the proxy. Without them, many apps answer with a
+    /// redirect before running any of their own code.
+    private func proxyHeaders(port: UInt16) -> [String: String] {
+        let served = endpoints.filter { $0.protocol == .http && $0.port == port }
+        let named = served.first { $0.host?.hasPrefix("*.") == false }
+        var headers: [String: String] = [:]
+        headers["Host"] = named?.host
+        if (named ?? served.first)?.http?.tls == true { headers["X-Forwarded-Proto"] = "https" }
+        return headers
+    }
+}
+
+extension HealthCheck {
+    /// How long a process may listen only on other addresses or ports before its readiness check fails. Some images run a
+    /// temporary local server while they initialize, as PostgreSQL's does.
+    package static let wrongAddressLimit = Duration.seconds(30)
+
+    /// The check of a service that has a port but no health check.
+    package static func readiness(port: UInt16) -> HealthCheck {
+        var check = HealthCheck(probe: .tcp(port: port), timeout: .seconds(1))
+        check.isReadinessOnly = true
+        return check
+    }
+}

@@ -1,0 +1,128 @@
+import Glibc
+import NIOPosix
+import StellarCore
+import StellarRuntime
+import StellarState
+import StellarSystem
+
+/// Requests the URLs of an app that was just deployed through this node's proxy, and checks their DNS records and certificates.
+struct URLCheck: Sendable {
+    /// Further URLs are listed but not checked.
+    private static let maximumChecks = 16
+    /// The timeout of a request and of a DNS lookup.
+    private static let timeout = Duration.seconds(3)
+    /// The proxy learns of a new replica shortly after the replica is ready, so its errors are retried for this long.
+    private static let retryPeriod = Duration.seconds(1)
+    private static let retryInterval = Duration.milliseconds(50)
+
+    var proxy: NodeProxy
+    var cluster: ClusterOperations
+    /// The addresses of this host's interfaces.
+    var localAddresses: [IPv4Address]
+
+    /// One report for each host and path that the proxy serves for the app, except for services without replicas.
+    func reports(for desired: DesiredApp) async -> [URLReport] {
+        let placed = Set(desired.assignment.entries.map { "\($0.slot.app).\($0.slot.service)" })
+        let routes = ProxyRoutes([desired]).routes.filter { !placed.isDisjoint(with: $0.value.services) }
+            .sorted { $0.key < $1.key }
+        guard !routes.isEmpty else { return [] }
+        // A TLS handshake would make this node order a missing certificate out of turn, so those hosts are not requested.
+        let certified = await proxy.listCertificates().filter { $0.file != nil }.map(\.host)
+        let pending = await proxy.routes.publicHosts.subtracting(certified)
+        let client = CurlClient(maximumTransfers: min(routes.count, Self.maximumChecks))
+        let reports = await withTaskGroup(of: (Int, URLReport).self) { group in
+            for (index, (place, route)) in routes.enumerated() {
+                group.addTask {
+                    var report = URLReport(
+                        service: route.services[0],
+                        host: place.host,
+                        url: url(of: place, isSecure: route.options.tls),
+                        isCertificatePending: pending.contains(place.host)
+                    )
+                    guard index < Self.maximumChecks, !place.host.hasPrefix("*.") else { return (index, report) }
+                    async let dnsProblem = dnsProblem(of: place.host)
+                    if !report.isCertificatePending, case .running = await proxy.status {
+                        report.response = await response(from: report.url, isSecure: route.options.tls, using: client)
+                    }
+                    report.dnsProblem = await dnsProblem
+                    return (index, report)
+                }
+            }
+            return await group.reduce(into: []) { $0.append($1) }.sorted { $0.0 < $1.0 }.map(\.1)
+        }
+        await client.shutdown()
+        return reports
+    }
+
+    private func port(isSecure: Bool) -> Int { isSecure ? proxy.settings.httpsPort : proxy.settings.httpPort }
+
+    private func url(of place: ProxyRoutes.Place, isSecure: Bool) -> String {
+        let port = port(isSecure: isSecure)
+        let suffix = port == (isSecure ? 443 : 80) ? "" : ":\(port)"
+        return "\(isSecure ? "https" : "http")://\(place.host)\(suffix)\(place.path)"
+    }
+
+    private func response(from url: String, isSecure: Bool, using client: CurlClient) async -> URLReport.Response {
+        // The connection stays on this host, and the certificate may come from a CA that only the app's clients trust.
+        var request = HTTPRequest(.get, url, tls: TLSSettings(skipVerify: true))
+        request.destination = "127.0.0.1:\(port(isSecure: isSecure))"
+        request.timeouts.total = Self.timeout
+        let end = cluster.clock.now + Self.retryPeriod
+        while true {
+            let response: URLReport.Response
+            do {
+                let head = try await client.withResponse(request) { head, _ in head }
+                guard let error = head["Proxy-Status"], error.hasPrefix(CaddyPages.statusPrefix) else {
+                    return .status(head.status)
+                }
+                let type = error.dropFirst(CaddyPages.statusPrefix.count).prefix(40)
+                response = .proxyError(status: head.status, type: String(type))
+            } catch {
+                response = .failed("\(error)")
+            }
+            guard cluster.clock.now < end, (try? await cluster.clock.sleep(for: Self.retryInterval)) != nil else {
+                return response
+            }
+        }
+    }
+
+    private func dnsProblem(of host: String) async -> URLReport.DNSProblem? {
+        guard !PrivateDomain.contains(host), IPv4Address(host) == nil else { return nil }
+        let addresses = await resolve(host)
+        guard !addresses.isEmpty else { return .unresolved }
+        // Behind a CDN or load balancer, the name is not meant to point to a node.
+        guard proxy.settings.trustedProxies.isEmpty else { return nil }
+        let nodes = await cluster.nodes().map { String($0.address.prefix { $0 != ":" }) }
+        return addresses.isDisjoint(with: nodes + localAddresses.map(\.description))
+            ? .elsewhere(Array(addresses.sorted().prefix(4))) : nil
+    }
+
+    /// The IPv4 addresses of a name; empty if it has none or the resolver is too slow.
+    private func resolve(_ host: String) async -> Set<String> {
+        // getaddrinfo(3) blocks and cannot be cancelled, so it gets a thread of its own, which is not waited for.
+        let (results, continuation) = AsyncStream.makeStream(of: Set<String>.self)
+        let thread = NIOThreadPool(numberOfThreads: 1)
+        thread.start()
+        defer { thread.shutdownGracefully { _ in } }
+        thread.submit { _ in continuation.yield(Self.addresses(of: host)) }
+        async let _: Void = {
+            try? await cluster.clock.sleep(for: Self.timeout)
+            continuation.finish()
+        }()
+        return await results.first { _ in true } ?? []
+    }
+
+    private static func addresses(of host: String) -> Set<String> {
+        var hints = addrinfo()
+        hints.ai_family = AF_INET
+        var list: UnsafeMutablePointer<addrinfo>?
+        guard getaddrinfo(host, nil, &hints, &list) == 0, let first = list else { return [] }
+        defer { freeaddrinfo(first) }
+        let addresses = sequence(first: first) { $0.pointee.ai_next }.map { entry in
+            // In a sockaddr_in, the address follows the family and the port (ip(7)).
+            let raw = UnsafeRawPointer(entry.pointee.ai_addr).loadUnaligned(fromByteOffset: 4, as: UInt32.self)
+            return IPv4Address(rawValue: UInt32(bigEndian: raw)).description
+        }
+        return Set(addresses)
+    }
+}

@@ -1,0 +1,60 @@
+import StellarCore
+
+/// The state of one of an app's URLs at the end of a deploy, and the text that the user sees.
+struct URLReport: Sendable, Hashable {
+    enum Response: Sendable, Hashable {
+        case status(Int)
+        /// The proxy answered instead of the app, with this error type from RFC 9209.
+        case proxyError(status: Int, type: String)
+        case failed(String)
+    }
+
+    enum DNSProblem: Sendable, Hashable {
+        case unresolved
+        /// The name resolves only to these addresses, and none of them belongs to a node.
+        case elsewhere([String])
+    }
+
+    /// The service, as `app.service`.
+    var service: String
+    var host: String
+    var url: String
+    /// nil if the URL was not requested.
+    var response: Response?
+    var dnsProblem: DNSProblem?
+    var isCertificatePending = false
+
+    var summary: String {
+        guard case .status(let status) = response else { return "Deployed \(service): \(url)" }
+        return "Deployed \(service): \(url) (HTTP \(status))"
+    }
+
+    var warnings: [String] { [responseWarning, dnsWarning, certificateWarning].compactMap(\.self) }
+
+    private var responseWarning: String? {
+        switch response {
+        case nil: nil
+        case .status(let status):
+            status < 500 ? nil : "\(url) answers with status \(status). Check the app's log: sctl logs \(service)"
+        case .proxyError(let status, let type):
+            "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). See: sctl proxy list"
+        case .failed(let reason): "cannot request \(url) through the proxy: \(reason). See: sctl proxy status"
+        }
+    }
+
+    private var dnsWarning: String? {
+        switch dnsProblem {
+        case nil: nil
+        case .unresolved: "\(host) does not resolve yet. Add a DNS A record with the public address of a node."
+        case .elsewhere(let addresses):
+            "\(host) resolves to \(addresses.joined(separator: ", ")), which is not an address of a node. Unless a NAT "
+                + "or load balancer forwards it to this cluster, change the DNS record to the public address of a node."
+        }
+    }
+
+    private var certificateWarning: String? {
+        guard isCertificatePending else { return nil }
+        return "the certificate for \(host) is still pending. It is issued once the name points to this cluster and "
+            + "port 80 or 443 is reachable from the internet. See: sctl proxy certs"
+    }
+}

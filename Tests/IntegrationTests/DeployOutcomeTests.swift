@@ -1,0 +1,51 @@
+import StellarTestKit
+import Testing
+
+/// What a deploy reports about real containers and a real proxy.
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy), .timeLimit(.minutes(10)))
+struct DeployOutcomeTests {
+    @Test func aDeployPrintsItsURLOrExplainsItsFailure() async throws {
+        try await StellarCluster.with(2, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let first = cluster.nodes[0]
+            try await cluster.form()
+            try await cluster.haveRoutes()
+            func deploy(_ script: String, deadline: String = "5m") async throws -> ChildProcess.Result {
+                let fields = """
+                    , "node": "\(cluster.nodes[1].name)", "update": {"order": "stop_first", "progress_deadline": "\(deadline)"},
+                    "endpoints": [{"service": "a", "host": "web.test", "port": 8080, "config": {"tls": true}},
+                                  {"service": "b", "host": "no-such-name.example.org", "port": 8080}]
+                    """
+                return try await first.run(
+                    "deploy",
+                    "-f",
+                    first.file("web.json", shellApp("web", image, script, fields))
+                )
+            }
+
+            let slow = try await deploy(
+                "echo version one; sleep 2; echo hi > /tmp/index.html; exec httpd -f -p 8080 -h /tmp"
+            )
+            #expect(
+                slow.status == 0 && slow.errors.contains("Deployed web.main: https://web.test (HTTP 200)"),
+                "\(slow)"
+            )
+            #expect(slow.errors.contains("warning: no-such-name.example.org "), "\(slow)")
+
+            let local = try await deploy(
+                "seq 101 130; printf unfinished; exec httpd -f -p 127.0.0.1:8080",
+                deadline: "10s"
+            )
+            #expect(local.status == 9 && local.errors.contains("listening on 127.0.0.1:8080"), "\(local)")
+            let shown = local.errors.matches(of: /web.main.0 \| (\w+)/).map { String($0.1) }
+            #expect(shown == (112...130).map { "\($0)" } + ["unfinished"], "\(local)")
+            #expect(local.errors.contains("sctl logs web.main.0"), "\(local)")
+
+            let crash = try await deploy("printf 'no newline'; exit 1")
+            #expect(crash.status == 9 && crash.errors.contains("| no newline"), "\(crash)")
+
+            let log = try await first.sctl("logs", "web.main.0")
+            #expect(log.hasPrefix("version one\n101\n") && log.contains("no newline"), "\(log)")
+        }
+    }
+}
