@@ -138,7 +138,7 @@ struct ReadinessTests {
             )
         }
         let start = "not reachable on port 8080. The process is listening on "
-        #expect(result("0B00007F:0035") == .unhealthy("nothing is listening on port 8080"))
+        #expect(result() == .unhealthy("nothing is listening on port 8080"))
         #expect(result("00000000:1F90") == .unhealthy("port 8080 is open but does not accept connections"))
         #expect(
             result("0100007F:1F90", "00000000000000000000000001000000:1F90", "00000000:0050")

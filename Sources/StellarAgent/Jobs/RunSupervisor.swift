@@ -37,7 +37,7 @@ struct RunSupervisor {
         do {
             while run.state == .running {
                 if let start = run.attemptStartedAt {
-                    try await finishAttempt(failure: try await attempt(startedAt: start), startedAt: start)
+                    try await finishAttempt(failure: try await attempt(startedAt: start))
                 } else {
                     try await waitToRetry()
                 }
@@ -102,10 +102,10 @@ struct RunSupervisor {
         }
     }
 
-    private mutating func finishAttempt(failure: String?, startedAt: Int64) async throws {
+    private mutating func finishAttempt(failure: String?) async throws {
         try await agent.clock.sleep(for: SlotRunner.logDelay)
-        let since = startedAt.multipliedReportingOverflow(by: 1000).partialValue
-        run.output = await agent.runner.files.lastLines(run.container, count: JobRun.outputLines, since: since)
+        let now = agent.clock.unixMilliseconds
+        run.output = await agent.runner.files.lastLines(run.container, count: JobRun.outputLines, since: now)
         run.reason = failure ?? ""
         run.attemptStartedAt = nil
         if failure == nil || run.attempt > spec?.job?.retries ?? 0 { finish(failure == nil ? .succeeded : .failed) }

@@ -17,12 +17,10 @@ package struct Listener: Sendable, Hashable, CustomStringConvertible {
 extension ProbeResult {
     /// The most sockets that a message lists.
     private static let shownListeners = 5
-    /// The address of the cluster's resolver inside containers. Its socket is not the app's.
-    private static let resolverHost = "127.0.0.11"
 
     /// Explains a failed readiness check of `address` and `port`, given the sockets that the container listens on.
     package static func notReady(port: UInt16, address: IPv4Address?, listeners: [Listener]) -> ProbeResult {
-        let own = Set(listeners.filter { $0.host != resolverHost }).sorted { ($0.port, $0.host) < ($1.port, $1.host) }
+        let own = Set(listeners).sorted { ($0.port, $0.host) < ($1.port, $1.host) }
         guard !own.isEmpty else { return .unhealthy("nothing is listening on port \(port)") }
         let onPort = own.filter { $0.port == port }
         // The process may have opened the port just after the probe.
