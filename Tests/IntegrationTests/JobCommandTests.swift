@@ -34,7 +34,7 @@ struct JobCommandTests {
             #expect(try await worker.sctl("jobs", "logs", "shop.report", "--run", "1") == output)
 
             let failed = try await front.run("jobs", "run", "shop.broken")
-            #expect(failed.status == 9 && failed.output.hasSuffix("no database\n"), "\(failed)")
+            #expect(failed.status == 9 && failed.output == "no database\nno database\n", "\(failed)")
             #expect(failed.errors.contains("after 2 attempts") && failed.errors.contains("status 3"), "\(failed)")
             try await eventually("both results reach the other node") {
                 let jobs = try await front.sctl("jobs", "list", "shop")

@@ -20,6 +20,7 @@ struct DryRunTests {
         try await FakeNodes.with { nodes in
             var services: [Service] = [.sample("web"), .sample("one"), .sample("two", replicas: 2), .sample("gone")]
             for index in services.indices { services[index].update.order = index == 0 ? .startFirst : .stopFirst }
+            services[2].update.maxParallel = 1
             #expect(try await plan(services, on: nodes).downtime.isEmpty)
             try await nodes["n1"].apps.create(App(name: "demo", services: services)) { _ in }
             let same = try await plan(services, on: nodes)

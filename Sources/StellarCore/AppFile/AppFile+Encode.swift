@@ -23,7 +23,7 @@ extension AppFile {
         let service = service.withoutDerivedValues
         var members = ObjectBuilder()
         for field in fields {
-            if let value = field.encode(service) { members.add(field.name, object: JSONNode(value)) }
+            if let value = field.encode(service) { members.add(field.name, value) }
         }
         return members.node
     }

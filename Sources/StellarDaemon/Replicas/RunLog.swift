@@ -9,7 +9,7 @@ import Synchronization
 
 /// Reads the output of a job run on this node.
 ///
-/// Each attempt has a new log file, and the file moves when the attempt's container is removed. So the reader looks for the
+/// The log file moves whenever an attempt's container is created or removed. So the reader looks for the
 /// file repeatedly, and continues after the time of the last record that it sent.
 struct RunLog {
     typealias Send = (JobsLogsResponse) async throws -> Void
