@@ -79,7 +79,7 @@ all_floors() {
 # Whether node 0 knows this many live nodes.
 all_alive() { [ "$(ours cluster nodes | grep -cw alive)" = "$1" ]; }
 # Whether all nine containers run, as node 0 lists them.
-nine_run() { ours apps list | grep -qE '^nine +9 +running '; }
+nine_run() { [ "$(ours ps | grep -cE '^nine\.[^ ]+ +[^ ]+ +running +[^ (]')" = 9 ]; }
 
 apps() {
     local rounds=${ROUNDS:-5} round t0 t1 t2 t3 t4 t5

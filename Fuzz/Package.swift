@@ -29,6 +29,7 @@ let package = Package(
                 .product(name: "StellarSimulator", package: "stellar"),
                 .product(name: "StellarState", package: "stellar"),
                 .product(name: "StellarStore", package: "stellar"),
+                .product(name: "StellarYAML", package: "stellar"),
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
             ],

@@ -10,7 +10,7 @@ cd "$(dirname "$0")"
 seconds=${1:-60}
 shift || true
 [ $# -gt 0 ] || set -- access appfile apprecords cni cron deframer dns headers http2 keyring log lzw netlink packet protobuf proxy registry request response scenario spec store stream tables text timeout \
-    timezone tls values volumes
+    timezone tls values volumes yaml
 
 # gold cannot link the coverage tables of the sanitizer; lld can.
 if [ -z "${FUZZ_BIN:-}" ]; then

@@ -75,8 +75,8 @@ struct AppsOnNodesTests {
             #expect(scaled.status == 0, "\(scaled)")
 
             try await third.start()
-            try await first.shows("demo", "running", services: 4)
-            try await third.shows("demo", "running", services: 4)
+            try await first.shows("demo", "running", replicas: 4)
+            try await third.shows("demo", "running", replicas: 4)
             // Its old container runs until it is replaced.
             try await eventually("it runs the new version") {
                 let ids = try await third.running()
@@ -130,7 +130,7 @@ struct AppsOnNodesTests {
                 }
                 return scripts.count == 1 && ids.sorted() == (0..<4).map { "demo.main.\($0)" } ? true : nil
             }
-            for node in cluster.nodes { try await node.shows("demo", "running", services: 4) }
+            for node in cluster.nodes { try await node.shows("demo", "running", replicas: 4) }
         }
     }
 
@@ -184,13 +184,14 @@ extension StellarCluster.Node {
     }
 
     /// Waits until this node shows the app with this state.
-    func shows(_ app: String, _ status: String, services: Int? = nil) async throws {
+    func shows(_ app: String, _ status: String, replicas: Int? = nil) async throws {
         let wanted = "\(app) is \(status)"
         try await eventually("\(name) shows that \(wanted)", within: .seconds(180), every: .milliseconds(200)) {
             let lines = try await sctl("apps", "list").split(separator: "\n")
             let cells = lines.first { $0.hasPrefix("\(app) ") }?.split(separator: " ") ?? []
             guard cells.count >= 4, cells[2] == status, cells[3] == "now" else { return nil as Bool? }
-            return services.map { "\($0)" == cells[1] } ?? true ? true : nil
+            guard let replicas else { return true }
+            return try await sctl("ps", app, "-o", "name").split(separator: "\n").count == replicas ? true : nil
         }
     }
 }

@@ -56,7 +56,7 @@ struct ExampleAppTests {
             }
             #expect(try await second.request("\(url)/api/v1/streaming/health") == "OK")
             try await eventually("the migration is completed") {
-                try await first.sctl("apps", "inspect", "mastodon").contains("Status: stopped") ? true : nil
+                try await first.sctl("apps", "inspect", "mastodon").contains("Status: completed") ? true : nil
             }
         }
     }

@@ -126,7 +126,8 @@ struct ReplicaStreamTests {
         )
         #expect(failed.status == 7 && failed.output == "/tmp\n", "\(failed)")
         let missing = try await second.run("exec", ids[0], "no-such-program")
-        #expect(missing.status == 4 && missing.errors.contains("no-such-program"), "\(missing)")
+        #expect(missing.status == 127 && missing.errors.contains("no-such-program"), "\(missing)")
+        #expect(try await second.run("exec", ids[0], "/tmp").status == 126)
         // Input, of any size, to a program on another node and back.
         for id in ids {
             let command =

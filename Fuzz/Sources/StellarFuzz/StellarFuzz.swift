@@ -5,6 +5,7 @@ import Glibc
 let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "access": fuzzAccess,
     "appfile": fuzzAppFile,
+    "yaml": fuzzYAML,
     "apprecords": fuzzAppRecords,
     "tables": fuzzTables,
     "cni": fuzzCNI,

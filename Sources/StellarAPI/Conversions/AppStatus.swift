@@ -14,12 +14,13 @@ extension ApplicationApp {
             $0.key < $1.key
         }
         let waits = unavailable.map { node, slots in "\(slots.count) on \(node) (\(slots[0].status.nodeStatus))" }
-        // Jobs that have finished.
-        let completed = known.count { $0.status.replicaState == .stopped }
-        let others = services.count - completed
+        // Jobs that have finished or are between runs.
+        let resting = known.filter { $0.status.replicaState == .stopped }.map(\.status.displayState)
+        let others = services.count - resting.count
         // The first deploy is still pulling images.
         if known.allSatisfy({ $0.status.replicaState == .pulling }) { return "pulling" }
-        let state = others == 0 ? "completed" : running == others ? "running" : "\(running) of \(others) running"
+        let atRest = ["scheduled", "idle"].first(where: resting.contains) ?? "completed"
+        let state = others == 0 ? atRest : running == others ? "running" : "\(running) of \(others) running"
         // Replicas that are running but receive no traffic.
         let unready = [Health.starting, .unhealthy].compactMap { health -> String? in
             let count = known.count { $0.status.replicaState == .running && $0.status.replicaHealth == health }

@@ -38,7 +38,16 @@ package enum VolumeStep: String, Sendable {
     case pulling, copying, stopping, finishing, copied, starting
 }
 
+extension ReplicaState {
+    /// The word that tables show. The API reports both a finished replica and a job between runs as `stopped`.
+    package func displayName(reason: String) -> String {
+        guard self == .stopped else { return rawValue }
+        return reason.hasPrefix("next run") ? "scheduled" : reason.hasPrefix("not run yet") ? "idle" : "completed"
+    }
+}
+
 extension RuntimeReplicaStatus {
+    package var displayState: String { replicaState?.displayName(reason: reason) ?? state }
     package var replicaState: ReplicaState? { ReplicaState(rawValue: state) }
     package var replicaHealth: Health? { Health(rawValue: health) }
 

@@ -164,7 +164,7 @@ private struct ServiceBlock {
     }
 
     private static func status(_ status: RuntimeReplicaStatus) -> String {
-        let state = status.state.isEmpty ? "unknown" : status.state
+        let state = status.state.isEmpty ? "unknown" : status.displayState
         return status.reason.isEmpty ? state : "\(state) (\(status.reason))"
     }
 }

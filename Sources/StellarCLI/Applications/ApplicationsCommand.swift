@@ -35,7 +35,6 @@ extension Verb {
             reporter.printWaiting()
             return reporter.model
         } catch var error as RPCError where reporter.model.hasFailed {
-            reporter.printLogs()
             if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
             var failure = Failure(error, status: .notRunning)
             if let replica = reporter.model.failedWithLog { failure.notes.append("Full log: sctl logs \(replica)") }

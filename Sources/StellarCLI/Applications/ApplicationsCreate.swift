@@ -28,8 +28,11 @@ struct ApplicationsCreate: Verb {
 
     @Option(
         name: [.long, .customShort("f")],
-        help: ArgumentHelp("The app file (JSON); - is stdin. Several are created in turn.", valueName: "path"),
-        completion: .file(extensions: ["json", "conf"])
+        help: ArgumentHelp(
+            "The app file, in YAML or JSON; - is stdin. Repeat to deploy several apps in order.",
+            valueName: "path"
+        ),
+        completion: .file(extensions: ["yaml", "yml", "json", "conf"])
     )
     var file: [String] = []
 
@@ -84,12 +87,16 @@ struct AppFileInput {
         do {
             bytes = try path == "-" ? console.readIn(Self.maximumBytes) : FileBytes.read(path, limit: Self.maximumBytes)
         } catch {
-            throw Failure("error accessing config \(name): \(error)", status: .badAppFile)
+            throw Failure("cannot read \(name): \(error)", status: .badAppFile)
         }
         do throws(AppFileErrors) {
             return ApplicationCreateRequest(try AppSpec(file: bytes, parsed: document(in: bytes)))
         } catch {
-            throw Failure(error.errors.map { "error loading config: \(name): \($0)" }, status: .badAppFile)
+            let messages = error.errors.map { error in
+                let position = [error.line, error.column].compactMap { $0 }.map { ":\($0)" }.joined()
+                return [name + position, error.path, error.message].filter { !$0.isEmpty }.joined(separator: ": ")
+            }
+            throw Failure(messages, status: .badAppFile)
         }
     }
 

@@ -1,9 +1,11 @@
 import ArgumentParser
+import StellarAPI
+import StellarCore
 
 struct ApplicationsGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "applications",
-        abstract: "Apps: create, delete, list, inspect, restart, scale, roll out and back.",
+        abstract: "All app commands, including inspect, rollout and rebalance.",
         subcommands: [
             ApplicationsList.self, ApplicationsCreate.self, ApplicationsDelete.self, ApplicationsInspect.self,
             ApplicationsRestart.self, ApplicationsStop.self, ApplicationsStart.self, ApplicationsScale.self,
@@ -19,5 +21,35 @@ enum ApplicationName {
     static func required(_ name: String?) throws -> String {
         guard let name, !name.isEmpty else { throw ValidationError("you must specify an application name") }
         return name
+    }
+
+    /// Returns the app in `APP`, `APP.SERVICE` or `APP.SERVICE.REPLICA`. Invalid names are left for the daemon to report.
+    static func app(of name: String) -> String { Selection(name)?.app ?? name }
+}
+
+extension Verb {
+    /// Fetches an app, with only the replicas that `name` selects.
+    ///
+    /// - Throws: `Failure` if `name` is a service or a replica that the app does not have.
+    func app(selectedBy name: String) async throws -> ApplicationApp {
+        var app = try await withClient { try await $0.application.get(ApplicationName.app(of: name)) }
+        guard let selection = Selection(name), selection.service != nil else { return app }
+        app.services.removeAll { ContainerID($0.name).map(selection.contains) != true }
+        if app.services.isEmpty { throw Failure("\(name) not found, or it has 0 replicas", status: .notFound) }
+        return app
+    }
+
+    /// Returns the app's name for a command that always changes a whole app.
+    ///
+    /// - Throws: `Failure` if `name` is one of several services, because the command would change the others too.
+    func wholeApp(named name: String?) async throws -> String {
+        let name = try ApplicationName.required(name)
+        guard let selection = Selection(name), selection.service != nil else { return name }
+        let app = try await withClient { try await $0.application.get(selection.app) }
+        let replicas = app.services.compactMap { ContainerID($0.name) }
+        guard !replicas.isEmpty, replicas.allSatisfy(selection.contains) else {
+            throw Failure("this command changes the whole app, not only \(name); use the name \(selection.app)")
+        }
+        return selection.app
     }
 }

@@ -19,7 +19,7 @@ struct ApplicationsHistory: Verb {
     func validate() throws { _ = try ApplicationName.required(name) }
 
     func run() async throws {
-        let name = try ApplicationName.required(name)
+        let name = ApplicationName.app(of: try ApplicationName.required(name))
         let versions = try await withClient { try await $0.application.history(name) }
         switch globals.output {
         case .table: console.writeOut(Self.table(versions, now: Int64(time(nil))))
@@ -76,7 +76,7 @@ struct ApplicationsRollback: Verb {
     func validate() throws { _ = try ApplicationName.required(name) }
 
     func run() async throws {
-        let name = try ApplicationName.required(name)
+        let name = try await wholeApp(named: name)
         let request = ApplicationRollbackRequest.with {
             $0.name = name
             $0.version = version ?? ""

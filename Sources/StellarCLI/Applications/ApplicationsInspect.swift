@@ -22,7 +22,10 @@ struct ApplicationsInspect: Verb {
     )
     var format = "text"
 
-    @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
+    @Argument(
+        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        completion: NameCompletion.replicas
+    )
     var name: String?
 
     func validate() throws {
@@ -34,7 +37,7 @@ struct ApplicationsInspect: Verb {
 
     func run() async throws {
         let name = try ApplicationName.required(name)
-        let app = try await withClient { try await $0.application.get(name) }
+        let app = try await app(selectedBy: name)
         if format == "file" {
             console.writeOut(try Self.file(app))
         } else if format == "json" || globals.output == .json {

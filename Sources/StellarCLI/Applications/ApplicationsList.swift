@@ -24,12 +24,14 @@ struct ApplicationsList: Verb {
 
     /// Formats the app table. `now` is in seconds since 1970.
     ///
-    /// SERVICES counts containers, as in the original Stellar. STATUS is `running` if all containers are running, and
+    /// SERVICES counts the services that have replicas. STATUS is `running` if all containers are running, and
     /// empty if the daemon reports no status. LAST SEEN is the oldest last-seen time among the app's nodes.
     static func table(_ apps: [ApplicationApp], now: Int64) -> String {
         var table = Table("NAME", "SERVICES", "STATUS", "LAST SEEN")
         for app in apps.sorted(by: { $0.name < $1.name }) {
-            table.add(app.name, "\(app.services.count)", app.statusSummary, lastSeen(app, now: now))
+            // The API has one entry for each replica.
+            let services = Set(app.services.map { ContainerID($0.name)?.service ?? $0.name })
+            table.add(app.name, "\(services.count)", app.statusSummary, lastSeen(app, now: now))
         }
         return table.text
     }

@@ -29,7 +29,7 @@ struct ApplicationsRolloutStatus: Verb {
 
     func run() async throws {
         let name = try ApplicationName.required(name)
-        let app = try await withClient { try await $0.application.get(name) }
+        let app = try await app(selectedBy: name)
         switch globals.output {
         case .table: console.writeOut(Self.text(app))
         case .json: console.print(app.jsonText(indent: 1))
@@ -40,7 +40,7 @@ struct ApplicationsRolloutStatus: Verb {
         var table = Table("REPLICA", "NODE", "VERSION", "STATUS", "HEALTH")
         for replica in app.services.sorted(by: { ReplicaName($0.name) < ReplicaName($1.name) }) {
             let status = replica.status
-            table.add(replica.name, replica.node, status.former ? "old" : "new", status.state, status.health)
+            table.add(replica.name, replica.node, status.former ? "old" : "new", status.displayState, status.health)
         }
         var lines: [String] = []
         if !app.rollbackReason.isEmpty { lines.append("rolled back: \(app.rollbackReason)") }
@@ -67,7 +67,7 @@ struct ApplicationsRolloutPause: Verb {
     func validate() throws { _ = try ApplicationName.required(name) }
 
     func run() async throws {
-        let name = try ApplicationName.required(name)
+        let name = try await wholeApp(named: name)
         try await withClient { try await $0.application.rollout(name, .pause) { console.noteWaiting($0) } }
         try await reportApp(name)
         console.note("to go on: sctl apps rollout resume \(name)")
@@ -90,7 +90,7 @@ struct ApplicationsRolloutResume: Verb {
     func validate() throws { _ = try ApplicationName.required(name) }
 
     func run() async throws {
-        let name = try ApplicationName.required(name)
+        let name = try await wholeApp(named: name)
         try await follow(progress.progress) { try await $0.application.rollout(name, .resume, progress: $1) }
         try await reportApp(name)
     }
@@ -112,7 +112,7 @@ struct ApplicationsRolloutUndo: Verb {
     func validate() throws { _ = try ApplicationName.required(name) }
 
     func run() async throws {
-        let name = try ApplicationName.required(name)
+        let name = try await wholeApp(named: name)
         try await follow(progress.progress) { try await $0.application.rollout(name, .undo, progress: $1) }
         try await reportApp(name)
     }

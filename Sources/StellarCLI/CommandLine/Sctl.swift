@@ -4,13 +4,17 @@ import ArgumentParser
 struct Sctl: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "sctl",
-        abstract: "Operates a Stellar cluster through any of its nodes.",
+        abstract: "Deploy and manage apps on a Stellar cluster.",
         usage: "sctl [global options] <command> ...",
         discussion: """
-            A command stands after the global options (which may also follow it). It prints its result on stdout and \
-            everything else on stderr.
-
-            \(SctlExit.table)
+            EXAMPLES:
+              sctl deploy -f shop.yaml         Deploy an app, or update it
+              sctl ls                          List the apps
+              sctl logs -f shop                Follow an app's logs
+              sctl scale shop.web 3            Run three replicas of a service
+              sctl exec -it shop.web.0 -- sh   Open a shell in a replica
+              sctl rollback shop               Go back to the previous version
+              sctl why shop                    Find out why an app is not running
             """,
         groupedSubcommands: [
             CommandGroup(

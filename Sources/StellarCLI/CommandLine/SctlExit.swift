@@ -12,6 +12,8 @@ enum SctlExit: Int32, CaseIterable {
     case conflict = 7
     case denied = 8
     case notRunning = 9
+    case programNotExecutable = 126
+    case programNotFound = 127
     case interrupted = 130
 
     /// Maps a gRPC status code to an exit code.
@@ -39,6 +41,8 @@ enum SctlExit: Int32, CaseIterable {
         case .conflict: "the object exists already, or its state does not allow the operation"
         case .denied: "not allowed"
         case .notRunning: "not all of the app is running, its new version was rolled back, or a job failed"
+        case .programNotExecutable: "exec: the program cannot be executed"
+        case .programNotFound: "exec: the program does not exist"
         case .interrupted: "stopped by Ctrl-C"
         }
     }

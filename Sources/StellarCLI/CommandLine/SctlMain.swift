@@ -29,7 +29,7 @@ package enum SctlMain {
                 failure.notes = [similar.map { "Did you mean: sctl \($0)" } ?? "To list the commands: \(parent) --help"]
                 return report(failure, nil, console)
             case .help(let path):
-                console.print(HelpText.ownOptionsFirst(Sctl.helpMessage(for: CommandTopics.command(at: path))))
+                console.print(HelpText.arranged(Sctl.helpMessage(for: CommandTopics.command(at: path))))
                 return .ok
             case .parse(let path, let own):
                 return await run(console: console) { try parse(arguments, path: path, own: own) }
@@ -69,7 +69,7 @@ package enum SctlMain {
             return report(failure, globals, console)
         } catch {
             if Sctl.exitCode(for: error) == .success {
-                console.print(HelpText.ownOptionsFirst(Sctl.fullMessage(for: error)))
+                console.print(HelpText.arranged(Sctl.fullMessage(for: error)))
                 return .ok
             }
             if let failure = parseFailure(error) { return report(failure, globals, console) }

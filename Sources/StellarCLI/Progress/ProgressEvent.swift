@@ -16,6 +16,9 @@ struct ProgressEvent: Equatable, Sendable {
     var total: Int64 = 0
     var message = ""
     var log: [String] = []
+
+    /// The event's log lines, each prefixed with the replica's name.
+    var logLines: [String] { log.map { "\(slot) | \($0)" } }
 }
 
 extension ProgressEvent {

@@ -34,19 +34,21 @@ struct ProgressFrame {
         let padding = String(repeating: " ", count: width - slot.name.count)
         let mark =
             switch ReplicaState(rawValue: slot.state) {
-            case .running?: "✔"
+            case .running?, .stopped?: "✔"
             case .failed?: "✘"
             default: "•"
             }
         let place = slot.node.isEmpty ? "" : "  on \(slot.node)"
         let message = slot.message.isEmpty ? "" : "  \(slot.message)"
-        return "\(mark) \(slot.name)\(padding)  \(slot.state)\(place)\(message)"
+        return "\(mark) \(slot.name)\(padding)  \(slot.displayState)\(place)\(message)"
     }
 
     private static func line(_ download: ProgressModel.Download, columns: Int) -> String {
         let name = short(download.name)
         let status = download.status.padded(to: 11)  // the length of "downloading", the longest status
-        guard download.total > 0, !download.isDone else { return "  \(name)  \(download.status)" }
+        // The daemon reports no progress for unpacking, and a full bar would look like a finished pull.
+        let isUnpacking = PullState(rawValue: download.status) == .unpacking
+        guard download.total > 0, !download.isDone, !isUnpacking else { return "  \(name)  \(download.status)" }
         let done = HumanSize.format(UInt64(min(download.offset, download.total)))
         let size = "\(done) / \(HumanSize.format(UInt64(download.total)))"
         let room = columns - "  \(name)  \(status) []  \(size)".count

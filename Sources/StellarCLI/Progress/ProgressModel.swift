@@ -8,6 +8,8 @@ struct ProgressModel {
         var node = ""
         var state = ""
         var message = ""
+
+        var displayState: String { ReplicaState(rawValue: state)?.displayName(reason: message) ?? state }
     }
 
     /// In a deploy, one image on one node. In an image pull, one layer or other part of the image.
@@ -19,6 +21,7 @@ struct ProgressModel {
         var total: Int64 = 0
         /// The progress of each of the image's layers, in bytes.
         fileprivate var layers: [String: (offset: Int64, total: Int64)] = [:]
+        fileprivate var hasStartedUnpacking = false
 
         static func == (one: Download, other: Download) -> Bool {
             (one.name, one.status, one.offset, one.total) == (other.name, other.status, other.offset, other.total)
@@ -32,8 +35,6 @@ struct ProgressModel {
     /// The replicas, in the order in which they were first reported.
     private(set) var slots: [Slot] = []
     private(set) var downloads: [Download] = []
-    /// The last log lines of each replica that failed.
-    private(set) var logs: [(slot: String, lines: [String])] = []
 
     /// The messages that are not about one replica, such as URLs and warnings.
     private(set) var notes: [String] = []
@@ -60,19 +61,16 @@ struct ProgressModel {
         var lines: [String] = []
         if !event.layerStatus.isEmpty, let line = applyDownload(event) { lines.append(line) }
         if !event.slot.isEmpty, let line = applySlot(event) { lines.append(line) }
-        if !event.log.isEmpty {
-            logs.append((event.slot, event.log))
-            if ReplicaState(rawValue: event.state) == .failed { failedWithLog = failedWithLog ?? event.slot }
-            lines += event.log.map { Self.logLine(event.slot, $0) }
+        if !event.log.isEmpty, ReplicaState(rawValue: event.state) == .failed {
+            failedWithLog = failedWithLog ?? event.slot
         }
+        lines += event.logLines
         if event.slot.isEmpty, event.layerStatus.isEmpty, !event.message.isEmpty {
             lines.append(event.message)
             if notes.count < Self.limit { notes.append(event.message) }
         }
         return lines
     }
-
-    static func logLine(_ slot: String, _ line: String) -> String { "\(slot) | \(line)" }
 
     private mutating func applyDownload(_ event: ProgressEvent) -> String? {
         let isOfSlot = !event.slot.isEmpty
@@ -115,7 +113,7 @@ struct ProgressModel {
         guard before.state != slot.state || before.message != slot.message else { return nil }
         let place = slot.node.isEmpty ? "" : " on \(slot.node)"
         let message = slot.message.isEmpty ? "" : ": \(slot.message)"
-        return "\(slot.name): \(slot.state)\(place)\(message)"
+        return "\(slot.name): \(slot.displayState)\(place)\(message)"
     }
 }
 
@@ -139,6 +137,8 @@ extension ProgressModel.Download {
             sum.offset = sum.offset.addingReportingOverflow(layer.offset).partialValue
             sum.total = sum.total.addingReportingOverflow(layer.total).partialValue
         }
-        set(status, sum.offset, sum.total)
+        if PullState(rawValue: event.layerStatus) == .unpacking { hasStartedUnpacking = true }
+        let isOnlyUnpacking = !event.layer.isEmpty && hasStartedUnpacking && sum.offset >= sum.total
+        set(isOnlyUnpacking ? PullState.unpacking.rawValue : status, sum.offset, sum.total)
     }
 }

@@ -16,6 +16,8 @@ final class ProgressReporter: Sendable {
     private struct State {
         var model = ProgressModel()
         var painter = TerminalPainter()
+        /// Lines to print above the next frame.
+        var pendingText: [String] = []
         var dirty = false
         var started = false
     }
@@ -43,13 +45,15 @@ final class ProgressReporter: Sendable {
     /// The progress reported so far.
     var model: ProgressModel { state.withLock { $0.model } }
 
-    /// Records an event. In plain mode, also prints it immediately.
+    /// Records an event. Its log lines are printed in every mode.
     func report(_ event: ProgressEvent) {
         let lines = state.withLock { state in
             state.dirty = true
+            if form == .terminal { state.pendingText += event.logLines }
             return state.model.apply(event)
         }
-        if form == .plain { for line in lines { console.note(line) } }
+        guard form != .terminal else { return }
+        for line in form == .plain ? lines : event.logLines { console.note(line) }
     }
 
     /// Runs `work` and keeps the display up to date until it finishes.
@@ -91,7 +95,8 @@ final class ProgressReporter: Sendable {
         let text: String? = state.withLock { state in
             guard state.dirty else { return nil }
             state.dirty = false
-            return state.painter.paint(ProgressFrame.lines(state.model, size: size))
+            defer { state.pendingText = [] }
+            return state.painter.paint(ProgressFrame.lines(state.model, size: size), below: state.pendingText)
         }
         if let text { console.writeError(text) }
     }
@@ -100,13 +105,5 @@ final class ProgressReporter: Sendable {
     func printWaiting() {
         guard form == .none else { return }
         for slot in model.waiting { console.note("\(slot.name): \(slot.message)") }
-    }
-
-    /// Prints the last log lines of failed replicas. Does nothing in plain mode, which has already printed them.
-    func printLogs() {
-        guard form != .plain else { return }
-        for (slot, lines) in model.logs {
-            for line in lines { console.note(ProgressModel.logLine(slot, line)) }
-        }
     }
 }

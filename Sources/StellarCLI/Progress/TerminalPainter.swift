@@ -6,8 +6,11 @@ struct TerminalPainter {
     private var drawn = 0
 
     /// Returns the output that overwrites the previous frame with `lines` and leaves the cursor below them.
-    mutating func paint(_ lines: [String]) -> String {
+    ///
+    /// `text` is printed above the frame, and later frames do not overwrite it.
+    mutating func paint(_ lines: [String], below text: [String] = []) -> String {
         var out = drawn > 0 ? "\u{1B}[\(drawn)A" : ""
+        if !text.isEmpty { out += "\r\u{1B}[J" + text.map { $0 + "\n" }.joined() }
         for line in lines { out += "\r\(line)\u{1B}[K\n" }
         // Erase any remaining lines of a taller previous frame.
         out += "\r\u{1B}[J"

@@ -24,7 +24,7 @@ struct ProxyLogs: Verb {
     @Flag(name: .shortAndLong, help: "Keep printing new requests.") var follow = false
 
     @Option(
-        name: [.customShort("n"), .customLong("lines")],
+        name: .lineCount,
         help: ArgumentHelp("How many past requests to show.", valueName: "count")
     )
     var count: UInt32 = 100
@@ -33,7 +33,7 @@ struct ProxyLogs: Verb {
 
     func run() async throws {
         var request = ProxyLogsRequest()
-        request.app = app ?? ""
+        request.app = app.map(ApplicationName.app(of:)) ?? ""
         request.follow = follow
         request.last = count
         try await withClient(limit: nil) { client in
@@ -41,7 +41,8 @@ struct ProxyLogs: Verb {
                 let lines = response.entries.map {
                     globals.output == .json ? JSONNode($0.json).text(indented: false) : Self.line($0)
                 }
-                console.write(Array(lines.map { $0 + "\n" }.joined().utf8))
+                let bytes = Array(lines.map { $0 + "\n" }.joined().utf8)
+                if globals.output == .json { console.writeRecords(bytes) } else { console.write(bytes) }
             }
         }
     }

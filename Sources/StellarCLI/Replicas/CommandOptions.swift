@@ -120,32 +120,3 @@ extension TerminalSize {
         .with { ($0.columns, $0.rows) = (UInt32(columns), UInt32(rows)) }
     }
 }
-
-/// The original terminal settings. This is a global because signal handlers cannot capture state.
-private nonisolated(unsafe) var terminalBefore = termios()  // why: written once, before there is a handler
-
-/// A signal handler that restores the terminal and exits. tcsetattr is async-signal-safe (signal-safety(7)).
-private func restoreAndExit(_ signal: Int32) {
-    tcsetattr(STDIN_FILENO, TCSADRAIN, &terminalBefore)
-    _exit(128 + signal)
-}
-
-/// Puts stdin in raw mode (termios(3)), so that every key, including Ctrl-C, goes straight to the remote command.
-private final class RawTerminal {
-    private var before: termios?
-
-    init() {
-        var settings = termios()
-        guard tcgetattr(STDIN_FILENO, &settings) == 0 else { return }
-        (before, terminalBefore) = (settings, settings)
-        for number in [SIGTERM, SIGHUP] { signal(number, restoreAndExit) }
-        cfmakeraw(&settings)
-        tcsetattr(STDIN_FILENO, TCSADRAIN, &settings)
-    }
-
-    func restore() {
-        guard var before else { return }
-        tcsetattr(STDIN_FILENO, TCSADRAIN, &before)
-        self.before = nil
-    }
-}

@@ -33,17 +33,29 @@ struct Events: Verb {
 
     func run() async throws {
         var printer = LogPrinter(isJSON: globals.output == .json)
+        func show(_ records: [ReplicaLogRecord]) {
+            if globals.output == .json {
+                console.writeRecords(printer.lines(records))
+            } else {
+                let now = Int64(time(nil))
+                console.write(Array(records.map { Self.line($0, now: now) }.joined().utf8))
+            }
+        }
+        // Each node sends its own last events. Hold them back until all have arrived, and keep the newest.
+        var limit = wanted.last.map(Int.init)
+        var past: [ReplicaLogRecord] = []
+        func showPast() {
+            if let limit { show(Array(past.suffix(limit))) }
+            limit = nil
+        }
         try await withClient(limit: nil) { client in
             try await client.replicas.events(try wanted.request(names + app)) { response in
                 if !response.warning.isEmpty { console.note("warning: \(response.warning.singleLine)") }
-                if globals.output == .json {
-                    console.writeRecords(printer.lines(response.records))
-                } else {
-                    let now = Int64(time(nil))
-                    console.write(Array(response.records.map { Self.line($0, now: now) }.joined().utf8))
-                }
+                if response.live { showPast() }
+                if limit == nil { show(response.records) } else { past += response.records }
             }
         }
+        showPast()
     }
 
     /// Formats an event, such as `2026-12-23 14:30:05  ctr-01  shop.web.0 runs at 172.16.0.5`.

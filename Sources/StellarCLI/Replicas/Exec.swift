@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarPlatform
+import StellarRPC
 
 struct Exec: Verb {
     static let configuration = CommandConfiguration.verb(
@@ -39,7 +40,13 @@ struct Exec: Verb {
         var start = try options.start()
         (start.name, start.command) = (words[0], CommandOptions.command(words))
         let status = try await withClient(limit: nil) { [start] client in
-            try await client.replicas.exec(start) { try await options.talk($0, console) }
+            do {
+                return try await client.replicas.exec(start) { try await options.talk($0, console) }
+            } catch let error as RPCError where error.code == .notFound && error.message.hasPrefix("exec: ") {
+                // The container runtime could not start the program. Exit as a shell would.
+                let isMissing = ["not found", "no such file"].contains { error.message.contains($0) }
+                throw Failure(error, status: isMissing ? .programNotFound : .programNotExecutable)
+            }
         }
         // Exit with the remote command's status directly, because `SctlExit` cannot represent every value.
         if status != 0 { StellarPlatform.exit(Int32(bitPattern: status)) }

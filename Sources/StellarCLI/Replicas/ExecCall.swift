@@ -14,11 +14,15 @@ extension RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse> {
         output: ([UInt8]) throws -> Void,
         errors: ([UInt8]) -> Void = { _ = try? FileBytes.write($0, to: STDERR_FILENO) }
     ) async throws -> UInt32 {
-        for try await response in responses {
+        var iterator = responses.makeAsyncIterator()
+        while let response = try await iterator.next() {
             switch response.content {
             case .output(let bytes): try output(Array(bytes))
             case .error(let bytes): errors(Array(bytes))
-            case .status(let status): return status
+            case .status(let status):
+                // Wait for the end of the call. Returning earlier would cancel it, which the daemon logs as a failure.
+                _ = try? await iterator.next()
+                return status
             case .notice(let text): Console.current.note(text.singleLine)
             case .replica(let name): started(name, response.node)
             case nil: break

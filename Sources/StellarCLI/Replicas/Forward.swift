@@ -40,6 +40,10 @@ struct Forward: Verb {
 
     func run() async throws {
         let name = try ApplicationName.required(name)
+        // Connections reach the daemon only once somebody uses the port, so check the name now.
+        guard try await !app(selectedBy: name).services.isEmpty else {
+            throw Failure("\(name) has 0 replicas", status: .notFound)
+        }
         let ports = try await ForwardedPort.open(try ports.map { try ForwardedPort($0) })
         try await withClient(limit: nil) { client in
             await ports.serve(name, on: node ?? "", client) { [console] in console.print($0) }

@@ -10,11 +10,8 @@ struct LogOptions: ParsableArguments {
     var follow = false
 
     @Option(
-        name: [.customLong("lines"), .customShort("n")],
-        help: ArgumentHelp(
-            "So many of the last lines of each replica, or of the events of each node.",
-            valueName: "lines"
-        )
+        name: .lineCount,
+        help: ArgumentHelp("Show only the last lines of each replica, or the last events.", valueName: "lines")
     )
     var last: UInt32?
 
@@ -44,6 +41,11 @@ struct LogOptions: ParsableArguments {
         if let last { request.last = last }
         return request
     }
+}
+
+extension NameSpecification {
+    /// `--lines 5`, `--tail 5`, `-n 5` and `-n5`.
+    static var lineCount: Self { [.customLong("lines"), .customLong("tail"), .customShort("n", allowingJoined: true)] }
 }
 
 /// Parses the values of `--since` and `--until`: a duration ago (`10m`), `14:30`, `2026-12-23` or

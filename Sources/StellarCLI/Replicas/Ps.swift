@@ -50,7 +50,7 @@ struct Ps: Verb {
         var table = Table(header + (isWide ? ["DIGEST", "PID", "REASON"] : []), minimumWidth: 8)
         for replica in replicas {
             let status = replica.status
-            let state = status.isNodeUnavailable ? "unknown" : status.state
+            let state = status.isNodeUnavailable ? "unknown" : status.displayState
             let node = status.isNodeUnavailable ? "\(replica.node) (\(status.nodeStatus))" : replica.node
             let health = status.health.isEmpty || status.replicaHealth == .healthy ? "" : " (\(status.health))"
             let isUp = !status.isNodeUnavailable && status.replicaState == .running && status.hasStartedAt

@@ -9,7 +9,7 @@ struct Top: Verb {
         abstract: "Show what the replicas of all nodes use: CPU, memory, processes, network.",
         usage: "sctl [global options] top [<name>]",
         discussion: """
-            On a terminal it goes on until Ctrl-C; elsewhere it prints one table, of a second. CPU is in percent of one \
+            On a terminal, the table refreshes until you press q. Otherwise it is printed once. CPU is in percent of one \
             processor. Memory is without files that the kernel can drop.
 
               sctl top shop      one app
@@ -18,6 +18,7 @@ struct Top: Verb {
     )
 
     private static let (firstSpan, span) = (Duration.seconds(1), Duration.seconds(2))
+    private static let keyInterval = Duration.milliseconds(50)
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
@@ -33,10 +34,17 @@ struct Top: Verb {
             var before = try await client.replicas.usage(of: names)
             if globals.output == .json { return console.print(before.replicas.jsonText) }
             var span = Self.firstSpan
+            let isLive = isatty(STDOUT_FILENO) == 1 && console.terminalSize() != nil
+            // A background process would be stopped if it changed the terminal's settings.
+            let keyboard = isLive && tcgetpgrp(STDIN_FILENO) == getpgrp() ? RawTerminal(keysOnly: true) : nil
+            defer { keyboard?.restore() }
             while true {
-                try await Task.sleep(for: span)
+                for _ in 0..<Int(span / Self.keyInterval) {
+                    try await Task.sleep(for: Self.keyInterval)
+                    if keyboard?.pressedKeys().contains(UInt8(ascii: "q")) == true { return }
+                }
                 let now = try await client.replicas.usage(of: names)
-                let size = isatty(STDOUT_FILENO) == 1 ? console.terminalSize() : nil
+                let size = isLive ? console.terminalSize() : nil
                 let table = Self.table(now.replicas, since: before.replicas)
                 guard let size else {
                     console.writeOut(table)

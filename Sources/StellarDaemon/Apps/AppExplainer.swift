@@ -48,7 +48,7 @@ struct AppExplainer {
         if let desired {
             let stopped = desired.stopped(selection).map { service in
                 let name = "\(selection.app).\(service.name)"
-                return "\(name) has 0 replicas. To start some: sctl apps scale \(name) 1."
+                return "\(name) has 0 replicas. To start it: \(desired.commandToStart(service.name))."
             }
             guard !slots.isEmpty || !going.isEmpty || !stopped.isEmpty else { return nil }
             let volumeProblems = picture.volumeProblems(of: desired)
@@ -184,6 +184,8 @@ struct AppExplainer {
             return ["\(start) is started again \(moment): \(status.reason)\(before)."] + output(status)
         case .stopped: return ["\(start) is stopped and is not restarted: \(status.reason)."]
         case .failed: return ["\(start) does not run: \(status.reason)."] + output(status)
+        case .creating where status.isRestartInProgress, .starting where status.isRestartInProgress:
+            return ["\(start) is restarting; restarted \(times(status.restarts)) so far."] + output(status)
         case .creating, .starting, .deleting, .removed: return ["\(start) is \(status.summary)."]
         }
     }

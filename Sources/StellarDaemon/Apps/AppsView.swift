@@ -209,12 +209,19 @@ struct AppsPicture: Sendable {
             message.reason = "\(node.standing); last reported: \(status.summary)"
             return message
         }
-        message.state = status.state.rawValue
+        message.state = status.isRestartInProgress ? SlotState.restarting.rawValue : status.state.rawValue
         message.pid = status.pid
         message.reason = status.reason
         message.health = status.health?.rawValue ?? ""
         message.healthReason = status.healthReason ?? ""
         return message
+    }
+}
+
+extension ReplicaStatus {
+    /// Whether a process that exited is being started again. Users see this as `restarting`, not as `creating`.
+    var isRestartInProgress: Bool {
+        (restartsInARow ?? 0) > 0 && (state == .known(.creating) || state == .known(.starting))
     }
 }
 

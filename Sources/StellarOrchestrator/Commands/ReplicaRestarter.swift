@@ -32,7 +32,7 @@ package struct ReplicaRestarter: Sendable {
                 let service = "\(desired.app.name).\(stopped.name)"
                 throw AppError(
                     .failedPrecondition,
-                    "\(service) has 0 replicas; to start some: sctl apps scale \(service) 1"
+                    "\(service) has 0 replicas; to start it: \(desired.commandToStart(stopped.name))"
                 )
             }
             var failures: [SlotFailure] = []

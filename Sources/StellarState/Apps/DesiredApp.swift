@@ -123,6 +123,12 @@ package struct DesiredApp: StoredValue {
         return app.services.filter { $0.replicas == 0 || placed.contains($0.name) }
     }
 
+    /// The command that starts a service that has 0 replicas.
+    package func commandToStart(_ service: String) -> String {
+        let name = "\(app.name).\(service)"
+        return stopped[service, default: 0] > 0 ? "sctl start \(name)" : "sctl scale \(name) 1"
+    }
+
     /// The selected services that have 0 replicas.
     package func stopped(_ selection: Selection) -> [Service] {
         app.services.filter { service in

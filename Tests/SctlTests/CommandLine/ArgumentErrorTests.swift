@@ -48,7 +48,7 @@ struct ArgumentErrorTests {
         Case(arguments: ["completion", "tcsh"], message: "The value 'tcsh' is invalid"),
         Case(
             arguments: ["apps", "create", "-f", "/nowhere/app.json"],
-            message: "error accessing config /nowhere/app.json: No such file or directory",
+            message: "cannot read /nowhere/app.json: No such file or directory",
             status: .badAppFile
         ),
     ]
@@ -90,7 +90,7 @@ struct ArgumentErrorTests {
         #expect(status == .badAppFile)
         let lines = transcript.error.split(separator: "\n")
         #expect(lines.count >= 3, "name, unknown member, missing image: \(transcript.error)")
-        for line in lines { #expect(line.hasPrefix("Error: error loading config: stdin: ")) }
+        for line in lines { #expect(line.hasPrefix("Error: stdin:1:")) }
         #expect(transcript.error.contains("services[0].colour"))
     }
 

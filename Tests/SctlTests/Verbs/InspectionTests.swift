@@ -156,7 +156,7 @@ struct InspectionTests {
             ApplicationsList.table(apps, now: 1000) == """
                 NAME                SERVICES            STATUS                               LAST SEEN
                 example             1                   running                              now
-                web                 3                   1 of 3 running, 1 on ctr-02 (dead)   3 minutes ago
+                web                 1                   1 of 3 running, 1 on ctr-02 (dead)   3 minutes ago
 
                 """
         )

@@ -1,0 +1,45 @@
+import StellarPlatform
+
+/// The original terminal settings. This is a global because signal handlers cannot capture state.
+private nonisolated(unsafe) var terminalBefore = termios()  // why: written once, before there is a handler
+
+/// A signal handler that restores the terminal and exits. tcsetattr is async-signal-safe (signal-safety(7)).
+private func restoreAndExit(_ signal: Int32) {
+    tcsetattr(STDIN_FILENO, TCSADRAIN, &terminalBefore)
+    _exit(128 + signal)
+}
+
+/// Puts stdin in raw mode (termios(3)), so that every key, including Ctrl-C, goes straight to the remote command.
+final class RawTerminal {
+    private var before: termios?
+
+    /// - Parameter keysOnly: Only turns off line editing and echo. Ctrl-C and output work as usual.
+    init(keysOnly: Bool = false) {
+        var settings = termios()
+        guard tcgetattr(STDIN_FILENO, &settings) == 0 else { return }
+        (before, terminalBefore) = (settings, settings)
+        for number in [SIGTERM, SIGHUP] { signal(number, restoreAndExit) }
+        if keysOnly {
+            signal(SIGINT, restoreAndExit)
+            settings.c_lflag &= ~tcflag_t(ICANON | ECHO)
+        } else {
+            cfmakeraw(&settings)
+        }
+        tcsetattr(STDIN_FILENO, TCSADRAIN, &settings)
+    }
+
+    /// Returns the keys that were pressed since the last call, without waiting.
+    func pressedKeys() -> [UInt8] {
+        var input = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
+        guard before != nil, poll(&input, 1, 0) > 0 else { return [] }
+        var keys = [UInt8](repeating: 0, count: 64)
+        let count = read(STDIN_FILENO, &keys, keys.count)
+        return Array(keys.prefix(max(0, count)))
+    }
+
+    func restore() {
+        guard var before else { return }
+        tcsetattr(STDIN_FILENO, TCSADRAIN, &before)
+        self.before = nil
+    }
+}
