@@ -192,14 +192,14 @@ start_daemon
 show "$bin/sctl" --addr "$api" cluster nodes
 step "Deploying an application"
 show cat ./Examples/example.conf
-show "$bin/sctl" --addr "$api" apps create -f ./Examples/example.conf
-show "$bin/sctl" --addr "$api" apps list
+show "$bin/sctl" --addr "$api" deploy -f ./Examples/example.conf
+show "$bin/sctl" --addr "$api" ls
 show "$bin/sctl" --addr "$api" apps inspect example
 show "$bin/sctl" --addr "$api" nameserver list
 step "Talking to it by its name"
 talk_to_redis
 step "A web page, by HTTPS"
-show "$bin/sctl" --addr "$api" apps create -f ./Examples/web.conf
+show "$bin/sctl" --addr "$api" deploy -f ./Examples/web.conf
 visit_page
 
 cat <<TEXT

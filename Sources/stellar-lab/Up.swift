@@ -104,7 +104,7 @@ struct Up: AsyncParsableCommand {
             lines += [
                 "",
                 "Its registry has docker.io/library/redis:alpine and docker.io/library/busybox, and no other image:",
-                "  \(sctl) --addr \(node.socket) apps create -f Examples/example.conf",
+                "  \(sctl) --addr \(node.socket) deploy -f Examples/example.conf",
             ]
         }
         lines += ["", "Faults of \(node.name), for example:"]

@@ -57,7 +57,7 @@ struct VolumeTests {
         try await ChildProcess.check("bash", ["-c", "\(here.client) volumes backup \(id) > \(archive)"])
         let restore = "\(here.client) volumes restore \(id) < \(archive)"
         let used = try await here.run("volumes", "delete", id)
-        #expect(used.status == 7 && used.errors.contains("apps stop shop.main"), "\(used)")
+        #expect(used.status == 7 && used.errors.contains("sctl stop shop.main"), "\(used)")
         #expect(try await ChildProcess.check("bash", ["-c", "\(restore) || echo refused"]).contains("refused"))
         try await there.sctl("exec", "shop.main", "--", "rm", "/data/log")
         try await here.sctl("apps", "stop", "shop")

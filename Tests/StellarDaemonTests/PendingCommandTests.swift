@@ -50,7 +50,7 @@ import Testing
                 #expect(shown.services.map(\.status.state) == ["pulling", "pulling", "pulling"])
                 #expect(try App(request: shown.definition) == app)
                 #expect(await other.view.applications().map(\.name) == ["demo"])
-                #expect(try await other.view.why("demo").joined().contains("sctl apps delete demo"))
+                #expect(try await other.view.why("demo").joined().contains("sctl rm demo"))
                 try await other.apps.delete("demo") { _ in }
                 try await nodes.exchangeAll()
             }

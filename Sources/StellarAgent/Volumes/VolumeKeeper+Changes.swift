@@ -139,7 +139,7 @@ extension VolumeKeeper {
         guard let user = try await disk.users(of: volumes).first else { return }
         let service = "\(user.app).\(user.service)"
         let remedy =
-            user.isTemporary ? "Wait for \"sctl run \(service)\" to finish" : "Stop it first: sctl apps stop \(service)"
+            user.isTemporary ? "Wait for \"sctl run \(service)\" to finish" : "Stop it first: sctl stop \(service)"
         let names = volumes.map(\.description).joined(separator: ", ")
         throw Cause(.failedPrecondition, "volume \(names) is in use by \(user) on \(node). \(remedy)")
     }

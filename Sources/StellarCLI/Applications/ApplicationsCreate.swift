@@ -8,15 +8,15 @@ import SwiftProtobuf
 struct ApplicationsCreate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "create",
-        abstract: "Deploy an app from its file; returns when it is ready.",
+        abstract: "Deploy or update an app, and wait until it is ready.",
         usage: "sctl [global options] applications create --file <path> [--dry-run] [--progress <form>]",
         discussion: """
             sctl checks the file first and reports all errors at once. Progress goes to stderr. If a replica does not become \
             ready, sctl prints the reason and the last 20 lines of its output, and the exit code is \
             \(SctlExit.notRunning.rawValue). Replicas that wait for an unreachable node are named; that is no failure.
 
-              sctl apps create -f shop.json             also to change the app
-              sctl apps create -f shop.json --dry-run   what would change
+              sctl deploy -f shop.yaml             deploy the app, or update it
+              sctl deploy -f shop.yaml --dry-run   show what would change
             """
     )
 
@@ -38,7 +38,7 @@ struct ApplicationsCreate: Verb {
 
     func validate() throws {
         guard file.isEmpty else { return }
-        throw ValidationError("the app file is missing, such as: sctl apps create -f shop.json")
+        throw ValidationError("the app file is missing, such as: sctl deploy -f shop.yaml")
     }
 
     func run() async throws {

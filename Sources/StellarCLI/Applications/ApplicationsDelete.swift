@@ -6,14 +6,14 @@ import SwiftProtobuf
 struct ApplicationsDelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
-        abstract: "Stop and remove an app, one of its services or one replica.",
+        abstract: "Remove an app, a service or a replica.",
         usage: "sctl [global options] applications delete <name> [--dry-run] [--progress <form>]",
         discussion: """
             Each container gets its image's stop signal (SIGTERM by default), a grace period, then SIGKILL. Its addresses \
             and names go with it. Replicas on an unreachable node are removed when the node is back, and named on stderr.
 
-              sctl apps delete shop         the whole app; its volumes stay
-              sctl apps delete shop.web.2   one replica: the service has one less then
+              sctl rm shop         the whole app; its volumes stay
+              sctl rm shop.web.2   one replica: the service has one less then
             """
     )
 

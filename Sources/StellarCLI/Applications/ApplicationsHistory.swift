@@ -6,9 +6,9 @@ import SwiftProtobuf
 struct ApplicationsHistory: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "history",
-        abstract: "List the versions that an app has had.",
+        abstract: "List an app's versions.",
         usage: "sctl [global options] applications history <name>",
-        discussion: "'sctl apps rollback' goes back to one of them."
+        discussion: "'sctl rollback' goes back to one of them."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -49,11 +49,11 @@ struct ApplicationsHistory: Verb {
 struct ApplicationsRollback: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rollback",
-        abstract: "Go back to an earlier version of an app; returns when all replicas have it.",
+        abstract: "Go back to an earlier version of an app.",
         usage: "sctl [global options] applications rollback <name> [<version>] [--progress <form>]",
         discussion: """
-            The replicas change in turns, as with 'sctl apps create'. They get the images that they had then, also if their tags \
-            were pushed again since; their number stays.
+            This is a rolling update, like a deploy. Replicas get the exact images of that version, even if the tags have \
+            moved since. The number of replicas does not change.
             """
     )
 

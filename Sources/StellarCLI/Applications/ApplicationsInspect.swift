@@ -9,7 +9,7 @@ struct ApplicationsInspect: Verb {
         usage: "sctl [global options] applications inspect <name> [--format text|json|file]",
         discussion: """
             What `--format file` prints is the app file, to change it and create the app again; with `--format json` the \
-            file is the member "definition" beside what runs of it, and `apps create` takes that too.
+            file is the member "definition" beside what runs of it, and `sctl deploy` takes that too.
             """
     )
 

@@ -5,13 +5,13 @@ import StellarRPC
 struct ApplicationsRestart: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "restart",
-        abstract: "Restart the containers of an app, one of its services or one replica.",
+        abstract: "Restart an app, a service or a replica.",
         usage: "sctl [global options] applications restart <name> [--progress <form>]",
         discussion: """
             Of a service with several replicas, at most half restart at a time.
 
-              sctl apps restart shop       all its services
-              sctl apps restart shop.web   one of them
+              sctl restart shop       all its services
+              sctl restart shop.web   one of them
             """
     )
 

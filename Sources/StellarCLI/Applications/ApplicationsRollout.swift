@@ -5,7 +5,7 @@ struct ApplicationsRolloutGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rollout",
         abstract: "Show, pause, resume or undo the rollout of an app.",
-        discussion: "A rollout begins with 'sctl apps create', and goes on when that is interrupted.",
+        discussion: "A rollout begins with 'sctl deploy', and goes on when that is interrupted.",
         subcommands: [
             ApplicationsRolloutStatus.self, ApplicationsRolloutPause.self, ApplicationsRolloutResume.self,
             ApplicationsRolloutUndo.self,

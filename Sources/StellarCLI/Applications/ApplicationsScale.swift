@@ -8,7 +8,7 @@ struct ApplicationsScale: Verb {
         abstract: "Change the number of replicas of a service.",
         usage: "sctl [global options] applications scale <service> <replicas> [--dry-run] [--progress <form>]",
         discussion: """
-            The replicas that are there stay where they are; more go where fewest are, and of fewer the last ones go. \
+            New replicas go to the nodes with the fewest. Scaling down removes the highest-numbered replicas. \
             `example.redis=3` is the same as `example.redis 3`.
             """
     )

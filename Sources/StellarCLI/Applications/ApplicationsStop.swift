@@ -4,9 +4,9 @@ import StellarAPI
 struct ApplicationsStop: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "stop",
-        abstract: "Stop all containers of an app or a service.",
+        abstract: "Stop an app or a service.",
         usage: "sctl [global options] applications stop <name>",
-        discussion: "The app stays in the list. 'sctl apps start' starts as many replicas as there were."
+        discussion: "The app stays in the list. 'sctl start' starts as many replicas as there were."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -29,7 +29,7 @@ struct ApplicationsStop: Verb {
 struct ApplicationsStart: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "start",
-        abstract: "Start what was stopped.",
+        abstract: "Start a stopped app or service.",
         usage: "sctl [global options] applications start <name>"
     )
 

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// Offers a command of the `apps` group at the top level, such as `sctl deploy` for `sctl apps create`.
+/// Offers a command of the `apps` group at the top level, such as `sctl deploy` for `sctl deploy`.
 struct TopLevelVerb<Command: Verb>: Verb {
     static var configuration: CommandConfiguration {
         let original = Command.configuration

@@ -9,7 +9,7 @@ enum NameCompletion {
 
     /// Completes the names of apps, services and replicas.
     static let replicas = names(#"sctl ps -o name | sed -E 'p;s/\.[0-9]+$//;p;s/\.[^.]*$//' | sort -u"#)
-    static let apps = names("sctl apps list -o name")
+    static let apps = names("sctl ls -o name")
     static let jobs = names("sctl jobs list -o name")
     static let nodes = names("sctl cluster nodes -o name")
     static let images = names("sctl images list -o name")

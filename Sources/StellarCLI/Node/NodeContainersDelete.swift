@@ -6,7 +6,7 @@ struct NodeContainersDelete: Verb {
         commandName: "delete",
         abstract: "Remove a container of the contacted node. Its replica gets a new one.",
         usage: "sctl [global options] node containers delete <id>",
-        discussion: "The app stays as it is. To remove a replica, use 'apps scale' or 'apps delete'."
+        discussion: "The app stays as it is. To remove a replica, use 'sctl scale' or 'sctl rm'."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -70,7 +70,7 @@ struct NodeDrain: Verb {
             let advice =
                 volumes.contains { $0.use == .inUse && !$0.global }
                 ? "To move replicas with their volumes: sctl node drain \(node) --with-volumes"
-                : "Change their app files, or stop them with sctl apps stop, and drain again"
+                : "Change their app files, or stop them with sctl stop, and drain again"
             let summary = "\(node) still runs \(staying.joined(separator: ", ")). \(advice)"
             throw Failure(failures + [summary.singleLine], status: .conflict)
         }

@@ -7,7 +7,7 @@ import SwiftProtobuf
 struct Logs: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logs",
-        abstract: "Show what containers print.",
+        abstract: "Show the logs of an app, a service or a replica.",
         usage: "sctl [global options] logs [-f] [-n <lines>] [options] <name> ...",
         discussion: """
             The lines of all replicas, on all nodes, in the order of their times:

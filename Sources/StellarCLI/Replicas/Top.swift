@@ -6,7 +6,7 @@ import StellarPlatform
 struct Top: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "top",
-        abstract: "Show what the replicas of all nodes use: CPU, memory, processes, network.",
+        abstract: "Show the CPU, memory and network usage of replicas.",
         usage: "sctl [global options] top [<name>]",
         discussion: """
             On a terminal, the table refreshes until you press q. Otherwise it is printed once. CPU is in percent of one \

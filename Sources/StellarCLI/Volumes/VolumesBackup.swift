@@ -12,7 +12,7 @@ struct VolumesBackup: Verb {
         discussion: """
               sctl volumes backup shop.data | gzip > data.tar.gz
 
-            Files that change during the backup can be inconsistent. For a database, run 'sctl apps stop' first, or back up a \
+            Files that change during the backup can be inconsistent. For a database, run 'sctl stop' first, or back up a \
             copy with --node.
             """
     )
@@ -53,9 +53,9 @@ struct VolumesRestore: Verb {
         abstract: "Replace the data of a volume with a tar archive from stdin.",
         usage: "sctl [global options] volumes restore <name> [--node <node>] < <file>",
         discussion: """
-              sctl apps stop shop.db
+              sctl stop shop.db
               sctl volumes restore shop.data < data.tar.gz
-              sctl apps start shop.db
+              sctl start shop.db
 
             The archive may be compressed with gzip or zstd. Nothing changes until all of it has arrived, and the old data then \
             goes to the trash. The volume must exist; see 'sctl volumes create'.

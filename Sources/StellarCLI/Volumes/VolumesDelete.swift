@@ -39,9 +39,9 @@ struct VolumesRename: Verb {
         discussion: """
             Stop the service first, and deploy an app file with the new name afterwards.
 
-              sctl apps stop shop.db
+              sctl stop shop.db
               sctl volumes rename shop.data shop.orders
-              sctl apps create -f shop.json
+              sctl deploy -f shop.json
             """
     )
 

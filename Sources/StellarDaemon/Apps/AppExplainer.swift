@@ -30,7 +30,7 @@ struct AppExplainer {
         let node = picture.node(pending.node)
         let command = pending.command.summary(given: picture.cache.apps[selection.app])
         let start = "\(by(pending.write)) took a command (\(command)) at \(time(pending.write.time, now))"
-        let end = "To end it: sctl apps delete \(selection.app)."
+        let end = "To end it: sctl rm \(selection.app)."
         let isNew = picture.cache.apps[selection.app] == nil
         guard node.isAvailable else {
             return "\(start), and goes on with it when it is back: \(node.standing).\(isNew ? " \(end)" : "")"

@@ -26,7 +26,7 @@ final class DataReservations: Sendable {
                 throw ClusterError(
                     .failedPrecondition,
                     "cannot run the command of \(service) a second time: \(user) is using its data, and two copies could "
-                        + "corrupt it. Give another command (sctl run \(service) -- COMMAND), or first: sctl apps stop \(service)"
+                        + "corrupt it. Give another command (sctl run \(service) -- COMMAND), or first: sctl stop \(service)"
                 )
             }
             try checkFree(replica)

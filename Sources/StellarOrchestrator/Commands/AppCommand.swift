@@ -64,7 +64,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// The command as `sctl why` and `sctl apps history` show it.
+    /// The command as `sctl why` and `sctl history` show it.
     package func summary(given current: DesiredApp?) -> String {
         switch self {
         case .deploy: "create"
@@ -97,7 +97,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         }
     }
 
-    /// Notes for the user about services that keep a count set with `sctl apps scale`, because the app file omits
+    /// Notes for the user about services that keep a count set with `sctl scale`, because the app file omits
     /// `replicas`.
     package func notes(given current: DesiredApp?) -> [String] {
         zip(spec(given: nil)?.services ?? [], spec(given: current)?.services ?? []).compactMap { given, kept in

@@ -25,7 +25,7 @@ extension DesiredApp {
         countGlobalReplicas()
     }
 
-    /// The service that `sctl apps scale NAME` refers to. `NAME` may be just the app if it has one service.
+    /// The service that `sctl scale NAME` refers to. `NAME` may be just the app if it has one service.
     func scalableService(_ name: String) throws -> String {
         let selection = try Selection(parsing: name)
         guard selection.replica == nil else {

@@ -23,7 +23,7 @@ extension DesiredApp {
             guard previous?.app.services(using: volume).isEmpty ?? true, !unused.isEmpty else { continue }
             let old = unused.first { previous?.app.services(using: $0).isEmpty == false } ?? unused[0]
             let stop =
-                previous?.replicas(using: old).first.map { "sctl apps stop \($0.app).\($0.service), then " } ?? ""
+                previous?.replicas(using: old).first.map { "sctl stop \($0.app).\($0.service), then " } ?? ""
             throw AppError(
                 .failedPrecondition,
                 "volume \(volume) would start empty, while volume \(old) has data and would no longer be used. To keep the data, run "

@@ -389,7 +389,7 @@ package struct VolumeCommands: Sendable {
         guard let replica = context.cache.current.apps[volume.app]?.replicas(using: volume).first else { return }
         throw AppError(
             .failedPrecondition,
-            "volume \(volume) is in use by \(replica). Stop it first: sctl apps stop \(replica.app).\(replica.service)\(hint)"
+            "volume \(volume) is in use by \(replica). Stop it first: sctl stop \(replica.app).\(replica.service)\(hint)"
         )
     }
 

@@ -109,7 +109,7 @@ struct CommandLedger {
             }
             switch (kind, desired) {
             case (.create(let app), let desired?):
-                // Compare only images, because `apps rollback` keeps the app's current replica counts.
+                // Compare only images, because `sctl rollback` keeps the app's current replica counts.
                 if isBack { return desired.app.services.map(\.image) == app.services.map(\.image) }
                 return desired.app.services.map(Shape.init) == app.services.map(Shape.init)
             // A failed create deletes the app again if none of its replicas ever ran.

@@ -126,7 +126,7 @@ struct InspectionTests {
         )
     }
 
-    @Test("apps list counts containers and running ones")
+    @Test("ls counts services and running replicas")
     func list() {
         let apps = [
             ApplicationApp.with {

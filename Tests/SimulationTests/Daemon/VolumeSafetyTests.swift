@@ -196,7 +196,7 @@ struct VolumeSafetyTests {
 
     @Test func aRenamedVolumeKeepsItsData() async throws {
         try await DatabaseCluster.with { test in
-            test.run(.rename("shop.data", to: "files"), refusal: "sctl apps stop shop.db")
+            test.run(.rename("shop.data", to: "files"), refusal: "sctl stop shop.db")
             test.run(.stop("shop"))
             let written = test.writes(on: 0)
             test.run(.rename("shop.data", to: "files"))
