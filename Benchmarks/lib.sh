@@ -148,6 +148,8 @@ report() { # report WHAT OURS FLOOR
 bench_teardown() {
     local pid task name
     set +e
+    # The daemon would restart the tasks that are removed below.
+    [ -z "${stellar_pid:-}" ] || { kill "$stellar_pid"; wait "$stellar_pid"; } 2> /dev/null
     # Not every benchmark has a containerd, and ctr waits ten seconds for one.
     if [ -S "$work/containerd.sock" ]; then
         for task in $(ctr --address "$work/containerd.sock" --namespace default tasks ls -q 2> /dev/null); do
