@@ -37,7 +37,7 @@ extension Verb {
         } catch var error as RPCError where reporter.model.hasFailed {
             if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
             var failure = Failure(error, status: .notRunning)
-            if let replica = reporter.model.failedWithLog { failure.notes.append("Full log: sctl logs \(replica)") }
+            if let command = reporter.model.logCommand { failure.notes.append("Full log: \(command)") }
             guard let app, await !exists(app) else { throw failure }
             failure.notes.append("nothing was created")
             failure.status = SctlExit(error.code)

@@ -44,8 +44,8 @@ struct ProgressModel {
 
     /// Whether any replica has failed, even if a rollback has since removed it.
     private(set) var hasFailed = false
-    /// The first failed replica that printed something.
-    private(set) var failedWithLog: String?
+    /// The command that shows the log of the first failed replica, job or step that printed something.
+    private(set) var logCommand: String?
     /// The replicas that are waiting for their node. Each one's `message` gives the reason.
     var waiting: [Slot] {
         slots.filter { slot in
@@ -62,7 +62,7 @@ struct ProgressModel {
         if !event.layerStatus.isEmpty, let line = applyDownload(event) { lines.append(line) }
         if !event.slot.isEmpty, let line = applySlot(event) { lines.append(line) }
         if !event.log.isEmpty, ReplicaState(rawValue: event.state) == .failed {
-            failedWithLog = failedWithLog ?? event.slot
+            logCommand = logCommand ?? Self.logCommand(for: event)
         }
         lines += event.logLines
         if event.slot.isEmpty, event.layerStatus.isEmpty, !event.message.isEmpty {
@@ -70,6 +70,13 @@ struct ProgressModel {
             if notes.count < Self.limit { notes.append(event.message) }
         }
         return lines
+    }
+
+    private static func logCommand(for event: ProgressEvent) -> String {
+        // The daemon reports a run under the id of a replica, but the run has a log of its own.
+        let isRun = event.message.hasPrefix("the job ") || event.message.hasPrefix("pre_start step ")
+        let service = event.slot.split(separator: ".").dropLast().joined(separator: ".")
+        return isRun ? "sctl jobs logs \(service)" : "sctl logs \(event.slot)"
     }
 
     private mutating func applyDownload(_ event: ProgressEvent) -> String? {

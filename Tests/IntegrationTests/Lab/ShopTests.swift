@@ -84,6 +84,8 @@ struct ShopTests {
         }
         #expect(Self.error(in: printed).contains("pre_start"))
         #expect(printed.contains(#"relation "customers" does not exist"#))
+        #expect(printed.contains("Full log: sctl jobs logs shop.api\n"))
+        #expect(try await lab.cluster.nodes[0].sctl("jobs", "logs", "shop.api").contains("Applying 003-broken.sql"))
         try await lab.expectServing(web: "2", api: "2", "after a failed migration")
         #expect(try lab.responses().filter { $0.web == "broken" || $0.api == "broken" }.isEmpty)
         // The rollback did not run the migration of version 2 again.
@@ -121,6 +123,7 @@ struct ShopTests {
         }
         #expect(Self.error(in: printed).contains("seed"))
         #expect(printed.contains("Seeded version 2"))
+        #expect(printed.contains("Full log: sctl jobs logs shop.seed\n"))
         try await lab.expectServing(web: "3", api: "2", "after a failed job")
         #expect(try lab.responses().filter { $0.api == "3" }.isEmpty)
 
@@ -272,6 +275,8 @@ struct ShopTests {
     ) async throws {
         for deadline in ["5s", "20s", "80s"] {
             let printed = try await lab.deploy(expecting: 9) { change(&$0, deadline) }
+            // The log lines are those of the failed version, which never got a request.
+            #expect(!printed.contains("/api/orders"))
             // The cause has to be in the message itself, not only in the log lines that follow it.
             if Self.error(in: printed).split(separator: "\n").prefix(2).joined().contains(cause) { return }
         }
