@@ -41,11 +41,17 @@ extension Reconciler {
         let id = planned.id
         var result = await runner.probes.run(planned.check, id, at: planned.address)
         // Listing sockets walks the kernel's whole connection table, so skip it during the first, frequent probes.
-        if planned.check.isReadinessOnly, case .unhealthy = result, case .tcp(let port) = planned.check.probe,
-            let checks = machines[id]?.checks, checks.tracker.pause >= Self.checkTick
+        if case .unhealthy = result, let port = planned.check.probe.port, let checks = machines[id]?.checks,
+            checks.tracker.health != .healthy, checks.tracker.pause >= Self.checkTick
         {
             let listeners = await runner.probes.listeningSockets(ofProcess: checks.pid)
-            result = .notReady(port: port, address: planned.address, listeners: listeners)
+            let cause = ProbeResult.notReady(port: port, address: planned.address, listeners: listeners)
+            if planned.check.isReadinessOnly {
+                result = cause
+            } else if case .wrongAddress(let text) = cause, !listeners.contains(Listener(host: "[::]", port: port)) {
+                // A socket on [::] usually accepts IPv4 too, so the check's own output is then the better explanation.
+                result = .unhealthy(text)
+            }
         }
         let wasStarting = machines[id]?.status.health == .starting
         send(id) { $0.checked(planned.number, result, now: now) }

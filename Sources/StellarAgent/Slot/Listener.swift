@@ -34,3 +34,14 @@ extension ProbeResult {
         )
     }
 }
+
+extension HealthCheck.Probe {
+    /// The port that the probe connects to, if any.
+    var port: UInt16? {
+        switch self {
+        case .tcp(let port), .grpc(let port, _): port
+        case .http(let request): request.port
+        case .exec, .none: nil
+        }
+    }
+}

@@ -70,7 +70,8 @@ struct RolloutGate: Sendable {
                 overdue.insert(replica.id)
                 continue
             }
-            let last = replica.status.map { ": \($0.healthReason ?? $0.summary)" } ?? ""
+            let last =
+                replica.status.map { ": \($0.state == .known(.running) ? condition(of: replica) : $0.summary)" } ?? ""
             return .failed(replica.id, "it was not ready within \(limit) (progress_deadline)\(last)")
         }
         return pending.isEmpty ? .passed : .wait(pending.map(\.id))
