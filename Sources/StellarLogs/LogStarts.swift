@@ -24,6 +24,12 @@ package enum LogStarts {
         }
     }
 
+    /// The start, in nanoseconds, that is closest to a time in milliseconds. A replica's status has only a rough start time.
+    package static func nearest(to milliseconds: Int64, in starts: [Int64]) -> Int64? {
+        func distance(_ start: Int64) -> Double { abs(Double(start) / 1_000_000 - Double(milliseconds)) }
+        return starts.min { distance($0) < distance($1) }
+    }
+
     /// The starts in their order, in nanoseconds since 1970.
     package static func read(of log: String) -> [Int64] {
         let descriptor = open(path(log), O_RDONLY | O_CLOEXEC)

@@ -64,11 +64,11 @@ struct Dispatcher {
         guard let node = await context.nodes().first(where: { $0.id == assignment[id] }),
             let status = context.store.status(of: id, on: node.id)
         else { return [] }
-        // The start time is rounded down to a second, so ask for the end of that second.
+        // The start time is rounded down to a second, so ask for the middle of that second.
         let (start, didOverflow) = status.startedAt.multipliedReportingOverflow(by: 1000)
         let lines = await context.agent(of: node).lastLines(
             of: id,
-            since: didOverflow ? 0 : min(start, .max - 999) + 999
+            since: didOverflow ? 0 : min(start, .max - 500) + 500
         )
         let reported = status.output ?? []
         return lines.count < reported.count ? reported : lines

@@ -164,13 +164,15 @@ struct ReadinessTests {
         try await TemporaryDirectory.with { directory in
             let files = HostFiles(dataDirectory: directory)
             let slot = Slot(id: ContainerID(app: "demo", service: "web", replica: 0), service: .sample("web"))
-            for start: Int64 in [1_000_000, 2_000_000] {
+            for start: Int64 in [1_000_000_000, 2_000_000_000] {
                 let path = try await files.prepare(slot, address: nil).log
                 LogStarts.add(start, to: path)
                 var log = LogFile(path, maximumBytes: 1 << 20, maximumFiles: 1)
                 let header = LogRecord.header(LogTime.bytes(start), .stdout, isEnd: false)
                 log.append(header + "run\n".utf8 + header + "ning\n".utf8)
                 #expect(await files.lastLines(slot.id, count: 20, since: start / 1_000_000) == ["running"])
+                // The start time in a status can be a little early.
+                #expect(await files.lastLines(slot.id, count: 20, since: start / 1_000_000 - 300) == ["running"])
                 try await files.remove(slot.id.description)
             }
             var reader = LogReader(try #require(try files.logs()["demo.web.0"]).path)

@@ -15,7 +15,7 @@ package protocol FilesPort: Sendable {
     func ids() async throws -> [String]
     /// The last lines of the container's output, oldest first.
     ///
-    /// - Parameter since: A time in milliseconds since 1970. The lines start with the process that was running then.
+    /// - Parameter since: A time in milliseconds since 1970. The lines start with the process that started closest to it.
     func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String]
     /// Removes the logs of replicas that were deleted long ago.
     func removeOldLogs() async

@@ -68,6 +68,9 @@ struct RemoteNode: AppNode {
         return try await outcome(progress) { client, receive in try await client.restart(request, receive) }
     }
 
+    /// How many seconds a process may have started before the time in its status.
+    private static let startTimeTolerance: Int64 = 15
+
     func lastLines(of id: ContainerID, since: Int64) async -> [String] {
         let request = ReplicaLogsRequest.with { request in
             request.names = [id.description]
@@ -80,8 +83,10 @@ struct RemoteNode: AppNode {
             return records
         }
         let all = (try? found.first?.result.get()) ?? []
-        let run = all.last { $0.hasRun && $0.run.seconds <= since / 1000 }?.run
-        let records = all.drop { run != nil && $0.run != run }.map {
+        // If the process printed nothing, all lines are from an earlier one, which may have been another version.
+        let recent = all.filter { !$0.hasRun || $0.run.seconds >= since / 1000 - Self.startTimeTolerance }
+        let start = LogStarts.nearest(to: since, in: recent.map(\.runNanoseconds)) ?? 0
+        let records = recent.drop { $0.runNanoseconds < start }.map {
             LogRecord(
                 time: $0.nanoseconds,
                 stream: $0.error ? .stderr : .stdout,

@@ -106,7 +106,7 @@ struct HostFiles: FilesPort {
     func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] {
         let path = files(id).log
         let records = try? await NIOThreadPool.singleton.runIfActive {
-            let start = LogStarts.read(of: path).last { $0 / 1_000_000 <= since } ?? 0
+            let start = LogStarts.nearest(to: since, in: LogStarts.read(of: path)) ?? 0
             var reader = LogReader(path)
             return reader.last(count) { $0.time == 0 || $0.time >= start }
         }

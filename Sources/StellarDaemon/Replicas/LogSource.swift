@@ -136,8 +136,12 @@ final class ReplicaLog: LogSource {
 
 extension ReplicaLogRecord {
     /// Nanoseconds since 1970; 0 where it is not known.
-    var nanoseconds: Int64 {
-        hasTime ? max(min(time.seconds, Int64.max / 1_000_000_000 - 1), 0) * 1_000_000_000 + Int64(time.nanos) : 0
+    var nanoseconds: Int64 { Self.nanoseconds(of: time) }
+    /// When the process that printed the record started, in the same unit.
+    var runNanoseconds: Int64 { Self.nanoseconds(of: run) }
+
+    private static func nanoseconds(of time: Google_Protobuf_Timestamp) -> Int64 {
+        max(min(time.seconds, Int64.max / 1_000_000_000 - 1), 0) * 1_000_000_000 + Int64(time.nanos)
     }
 }
 
