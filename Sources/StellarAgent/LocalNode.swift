@@ -86,6 +86,7 @@ package struct LocalNode: LocalAppNode {
         if let version = cache.current.versions[name], version.command == sent.command, version.status == sent.status {
             if let desired = cache.current.apps[name] { await reconciler.jobs.dispatch(desired) }
             outcome.failures = await reconciler.reconcile(name, occasion, progress)
+            await reconciler.jobs.report(name, reconciler, to: progress)
             outcome.statuses = try await reconciler.currentStatus(of: [name])
         }
         if let latest = cache.current.versions[name]?.command, latest != sent.command { outcome.superseded = latest }

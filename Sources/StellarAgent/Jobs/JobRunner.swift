@@ -44,6 +44,20 @@ actor JobRunner {
         if !requests.isEmpty { controller.wake() }
     }
 
+    /// Reports the state of an app's jobs on this node to the user of a deploy, unless the rollout driver is doing that.
+    func report(_ app: String, _ agent: Reconciler, to progress: ProgressHandler) async {
+        guard agent.cache.current.apps[app]?.app.services.contains(where: { $0.job != nil }) == true,
+            let planner = await planner(app, agent)
+        else { return }
+        for job in planner.jobs where planner.desired.rollout?.stages[job.service] == nil {
+            // An earlier failure is not the deploy's.
+            let status = planner.status(of: job)
+            progress(
+                SlotProgress(id: job, state: status.state == .running ? .running : .stopped, message: status.reason)
+            )
+        }
+    }
+
     /// Handles the exit of a temporary container.
     func exited(_ container: ContainerID) { supervised[container]?.wake() }
 

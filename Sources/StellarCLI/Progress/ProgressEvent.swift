@@ -1,8 +1,9 @@
 import StellarAPI
+import StellarCore
 
 /// A progress update from the daemon for a deploy or an image pull.
 struct ProgressEvent: Equatable, Sendable {
-    /// The replica's ID, or an empty string if the update is not about a replica.
+    /// The replica's ID or the service's name; empty if the update is about neither.
     var slot = ""
     var node = ""
     var state = ""
@@ -23,8 +24,10 @@ struct ProgressEvent: Equatable, Sendable {
 
 extension ProgressEvent {
     init(_ progress: ApplicationCreateProgress) {
-        slot = progress.slot.singleLine
-        node = progress.node.singleLine
+        // A temporary id stands for a whole service, which is waiting for its dependencies or running a step.
+        let service = ContainerID(progress.slot).flatMap { $0.isTemporary ? "\($0.app).\($0.service)" : nil }
+        slot = service ?? progress.slot.singleLine
+        node = service == nil ? progress.node.singleLine : ""
         state = progress.state.singleLine
         image = progress.image.singleLine
         layer = progress.layer.singleLine

@@ -73,10 +73,8 @@ struct ProgressModel {
     }
 
     private static func logCommand(for event: ProgressEvent) -> String {
-        // The daemon reports a run under the id of a replica, but the run has a log of its own.
-        let isRun = event.message.hasPrefix("the job ") || event.message.hasPrefix("pre_start step ")
-        let service = event.slot.split(separator: ".").dropLast().joined(separator: ".")
-        return isRun ? "sctl jobs logs \(service)" : "sctl logs \(event.slot)"
+        guard let id = ContainerID(event.slot) else { return "sctl jobs logs \(event.slot)" }
+        return event.message.hasPrefix("the job ") ? "sctl jobs logs \(id.app).\(id.service)" : "sctl logs \(id)"
     }
 
     private mutating func applyDownload(_ event: ProgressEvent) -> String? {

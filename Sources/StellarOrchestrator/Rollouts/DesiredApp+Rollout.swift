@@ -25,12 +25,19 @@ extension DesiredApp {
     /// - Returns: `self` if no replica needs a new container.
     func rollout(from previous: DesiredApp) -> DesiredApp {
         let plan = AppPlan(from: previous, to: self)
-        let changing = plan.steps.filter { ($0.action == .replace || $0.from != nil) && $0.slot.service.job == nil }
+        let (before, after) = (previous.placed, placed)
+        // A service that gets another port is rolled out too, so that a wrong port does not take it offline.
+        func changesPort(_ step: AppPlan.Step) -> Bool {
+            guard step.action == .keep, let port = step.slot.service.readinessPort else { return false }
+            return before.service(of: step.slot.id)?.readinessPort ?? port != port
+        }
+        let changing = plan.steps.filter {
+            ($0.action == .replace || $0.from != nil || changesPort($0)) && $0.slot.service.job == nil
+        }
         guard !changing.isEmpty else { return self }
         let services = Set(changing.map(\.slot.id.service))
         var (started, old) = (self, Set(changing.map(\.slot.id)))
         for (slot, _) in assignment.entries where services.contains(slot.service) { started.assignment[slot] = nil }
-        let (before, after) = (previous.placed, placed)
         var hashes: [String: SpecificationHash] = [:]
         for (slot, node) in before.assignment.entries where services.contains(slot.service) {
             // If the new spec drops a replica that has volumes, remove that replica right away. Left in the rollout, a batch

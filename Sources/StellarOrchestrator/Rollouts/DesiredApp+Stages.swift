@@ -107,7 +107,7 @@ struct StagePlanner {
         case wait([String: String])
         /// The stages have changed. `finished` lists the runs that succeeded.
         case advance(DesiredApp, finished: [JobRun])
-        case failed(ContainerID, reason: String, output: [String])
+        case failed(service: String, reason: String, output: [String])
     }
 
     /// The app's runs on all nodes.
@@ -132,7 +132,7 @@ struct StagePlanner {
                     stage.steps = Array(stage.steps.dropFirst())
                     stage.run = nil
                 } else if let run = answers.first(where: { $0.state == .failed }) {
-                    return .failed(request.replica, reason: "\(step) \(run.reason)", output: run.output)
+                    return .failed(service: name, reason: "\(step) \(run.reason)", output: run.output)
                 } else if !available.contains(request.node) {
                     messages[name] =
                         "waiting for node \(request.node), which was asked to run \(step) and is unreachable"

@@ -32,6 +32,8 @@ struct RolloutDriver {
     /// are updated when their node recovers.
     private var deferred: [ContainerID: String] = [:]
 
+    /// The last progress message of each staged service that is waiting.
+    private var stageMessages: [String: String] = [:]
     /// When a stage last advanced or had a reason to wait that has its own time limit.
     private var lastStageProgress: ContinuousClock.Instant
 
@@ -111,7 +113,10 @@ struct RolloutDriver {
             }
             if desired.hasSucceeded { return nil }
             guard let rollout = desired.rollout else {
-                throw AppError(.aborted, "\(desired.rollbackReason); \(name) was rolled back")
+                throw AppError(
+                    .aborted,
+                    "\(desired.rollbackReason). \(name) was rolled back, and its previous version is running"
+                )
             }
             if rollout.isFirstDeploy, !rollout.reason.isEmpty {
                 throw AppError(
@@ -164,7 +169,7 @@ struct RolloutDriver {
             await alarm.wait()
         case .passed:
             let unavailable = await context.nodes().filter { !$0.isAvailable }
-            for id in waiting.keys.sorted() where desired.rollout?.stages[id.service] == nil {
+            for id in waiting.keys.sorted() {
                 let node = desired.assignment[id] ?? ""
                 let lost = unavailable.first { $0.id == node }
                 progress(
@@ -176,7 +181,7 @@ struct RolloutDriver {
                     )
                 )
             }
-            waiting = waiting.filter { desired.rollout?.stages[$0.key.service] != nil }
+            waiting = [:]
             try await write(after: version) { input in
                 do { return try desired.nextBatch(input) } catch { return desired.paused(because: "\(error)") }
             }
@@ -213,27 +218,21 @@ struct RolloutDriver {
         )
         switch planner.verdict(desired) {
         case .advance(let next, let finished):
+            for service in rollout.stages.keys.sorted() where next.rollout?.stages[service] == nil {
+                if stageMessages[service] != nil { report(.stopped, of: service, in: desired, "done waiting") }
+            }
             for run in finished {
                 let message = "\(desired.describeStep(of: run.replica.service)) succeeded"
-                let state: SlotState = run.trigger == .deploy ? .stopped : .waiting
-                progress(SlotProgress(id: run.replica, node: run.node, state: state, message: message, log: run.output))
-            }
-            waiting = waiting.filter {
-                next.rollout?.stages[$0.key.service] != nil || rollout.stages[$0.key.service] == nil
+                report(.stopped, of: run.replica.service, in: desired, message, log: run.output)
             }
             lastStageProgress = now
             try await write(after: version) { _ in next }
-        case .failed(let id, let reason, let output):
-            progress(
-                SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .failed, message: reason, log: output)
-            )
-            try await abort(desired, version, service: id.service, because: "\(name).\(id.service): \(reason)")
+        case .failed(let service, let reason, let output):
+            report(.failed, of: service, in: desired, reason, log: output)
+            try await abort(desired, version, service: service, because: "\(name).\(service): \(reason)")
         case .wait(let messages):
-            for (service, message) in messages.sorted(by: { $0.key < $1.key }) {
-                guard let (id, node) = desired.assignment.entries.first(where: { $0.slot.service == service }),
-                    waiting.updateValue(message, forKey: id) != message
-                else { continue }
-                progress(SlotProgress(id: id, node: node, state: .waiting, message: message))
+            for (service, message) in messages.sorted(by: { $0.key < $1.key }) where stageMessages[service] != message {
+                report(rollout.stages[service]?.run == nil ? .waiting : .running, of: service, in: desired, message)
             }
             // A node starts a run only when a driver asks it directly, so ask again until the run has started.
             let unanswered = rollout.stages.values.compactMap(\.run).filter { request in
@@ -261,6 +260,29 @@ struct RolloutDriver {
             }
         }
         return true
+    }
+
+    /// Reports the progress of a stage. That concerns the whole service, so it has the id of a run and not of a replica, which
+    /// may be serving meanwhile. A job has no such replica.
+    private mutating func report(
+        _ state: SlotState,
+        of service: String,
+        in desired: DesiredApp,
+        _ message: String,
+        log: [String] = []
+    ) {
+        let first = ContainerID(app: name, service: service, replica: 0)
+        let id = desired.app.service(named: service)?.job == nil ? first.run(0) : first
+        stageMessages[service] = state == .stopped ? nil : message
+        progress(
+            SlotProgress(
+                id: id,
+                node: desired.rollout?.stages[service]?.run?.node ?? "",
+                state: state,
+                message: message,
+                log: log
+            )
+        )
     }
 
     /// Lets the rollout continue without the failed replica `id` if its node is at fault (containerd is down or the disk is

@@ -94,6 +94,23 @@ struct DeployOrderTests {
         }
     }
 
+    @Test func aChangeOfOnlyThePortIsRolledOut() async throws {
+        @Sendable func app(port: UInt16) -> App {
+            DatabaseCluster.shop { service in
+                service.volumes = []
+                service.endpoints = [Endpoint(service: "db", port: port)]
+                service.update.progressDeadline = .seconds(30)
+            }
+        }
+        try await DatabaseCluster.with(app(port: 80)) { test in
+            let before = test.running
+            for host in test.cluster.hosts { host.unhealthy = ["db"] }
+            test.deploy(app(port: 81), refusal: "its previous version is running")
+            test.expect(test.running, before)
+            test.expect(test.cluster.lives[0]?.daemon?.reconciler.cache.current.apps["shop"]?.app, app(port: 80))
+        }
+    }
+
     /// Whatever fails while the migration runs, it starts at most once on each side of a partition, and the new version never
     /// starts without it.
     @Test(arguments: ["crash", "reboot", "partition"], 0..<3)
