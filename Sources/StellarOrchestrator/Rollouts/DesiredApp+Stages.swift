@@ -58,6 +58,14 @@ extension DesiredApp {
         return "waiting for \(app.service(named: first)?.job == nil ? "the pre_start steps of" : "job") \(first)"
     }
 
+    /// The staged service that holds up the others, and is not itself waiting for a staged service.
+    var blockingStage: String? {
+        let stages = rollout?.stages ?? [:]
+        let migrating = stages.filter { !$0.value.steps.isEmpty }.keys.min()
+        let candidates = migrating.map { app.dependencies(of: $0).union([$0]) } ?? Set(stages.keys)
+        return candidates.filter { stages[$0] != nil && app.dependencies(of: $0).isDisjoint(with: stages.keys) }.min()
+    }
+
     private func meets(
         _ condition: DependencyCondition,
         _ name: String,

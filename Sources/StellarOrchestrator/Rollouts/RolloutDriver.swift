@@ -245,11 +245,8 @@ struct RolloutDriver {
             let isRolling = replicas != .passed || rollout.slots.contains { rollout.stages[$0.service] == nil }
             if isRolling || planner.isBusy(desired) { lastStageProgress = now }
             guard !isRolling else { return false }
-            // Blame a service that is not just waiting for another staged service.
-            let stuck = messages.keys.sorted().min {
-                desired.app.dependencies(of: $0).count < desired.app.dependencies(of: $1).count
-            }
-            if let stuck, let limit = desired.app.service(named: stuck)?.update.progressDeadline,
+            if let stuck = desired.blockingStage,
+                let limit = desired.app.service(named: stuck)?.update.progressDeadline,
                 now - lastStageProgress >= limit
             {
                 let reason = "\(name).\(stuck): gave up after \(GoDuration.format(limit)) of \(messages[stuck] ?? "")"
