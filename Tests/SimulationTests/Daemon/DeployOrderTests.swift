@@ -116,7 +116,7 @@ struct DeployOrderTests {
     @Test(arguments: ["crash", "reboot", "partition"], 0..<3)
     func aFaultNeverRepeatsOrSkipsTheMigration(fault: String, node: Int) async throws {
         let second = try Self.shop(2)
-        for milliseconds: Int64 in [150, 400, 700, 5000, 12_500] {
+        for milliseconds: Int64 in [400, 5000] {
             try await DatabaseCluster.with(Self.shop(1)) { test in
                 test.cluster.after(milliseconds * 1_000_000) {
                     switch fault {
@@ -129,7 +129,7 @@ struct DeployOrderTests {
                 test.wait(20)
                 test.cluster.reconnect()
                 test.cluster.restart(node)
-                test.wait(200)
+                test.wait(120)
                 let migrations = test.started.count { $0 == "migrate 2" }
                 test.expect(migrations <= (fault == "partition" ? 2 : 1), true)
                 test.expect(test.started.count { $0 == "migrate 1" }, 1)

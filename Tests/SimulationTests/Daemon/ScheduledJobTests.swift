@@ -47,6 +47,7 @@ struct ScheduledJobTests {
             let node = test.jobNode
             test.cluster.powerOff(node)
             test.wait(300)
+            test.cluster.reconnect()
             test.cluster.restart(node)
             test.wait(300)
             test.expect(test.gaps.allSatisfy { $0 < 120 }, true)
@@ -63,6 +64,7 @@ struct ScheduledJobTests {
             test.cluster.powerOff(node)
             test.wait(35 * 60)
             test.expect(test.starts.count, 1)
+            test.cluster.reconnect()
             test.cluster.restart(node)
             test.wait(120)
             test.expect(test.starts.count, 2)
