@@ -407,7 +407,7 @@ struct AppsOnManyNodesTests {
 
     /// Otherwise the last replica that gets requests would be stopped, too.
     @Test func aRestartStopsAtAReplicaThatIsNotHealthy() async throws {
-        try await FakeNodes.with { nodes in
+        try await FakeNodes.withGossip { nodes in
             var checked = app
             let time = Duration.milliseconds(100)
             checked.services[0].healthCheck = HealthCheck(

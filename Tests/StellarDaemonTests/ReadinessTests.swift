@@ -33,7 +33,7 @@ struct ReadinessTests {
     }
 
     @Test func aFirstDeployAndAScaleUpReturnWhenThePortIsOpen() async throws {
-        try await FakeNodes.with { nodes in
+        try await FakeNodes.withGossip { nodes in
             for command in [AppCommand.deploy(app()), .scale("demo", replicas: 2)] {
                 try setListening(false, on: nodes)
                 let log = ProgressLog()
@@ -47,7 +47,7 @@ struct ReadinessTests {
     }
 
     @Test func aFirstDeployThatIsNeverReadyFailsWithItsLogAndStays() async throws {
-        try await FakeNodes.with { nodes in
+        try await FakeNodes.withGossip { nodes in
             try setListening(false, on: nodes)
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.create(app(deadline: .seconds(1))) { _ in }
@@ -60,7 +60,7 @@ struct ReadinessTests {
     }
 
     @Test func aDeleteEndsTheWait() async throws {
-        try await FakeNodes.with { nodes in
+        try await FakeNodes.withGossip { nodes in
             try setListening(false, on: nodes)
             let log = ProgressLog()
             async let error = failure { try await nodes["n1"].apps.create(app(), log.report) }
@@ -71,7 +71,7 @@ struct ReadinessTests {
     }
 
     @Test func aDeployThatOnlyChangesThePortChecksTheNewPort() async throws {
-        try await FakeNodes.with { nodes in
+        try await FakeNodes.withGossip { nodes in
             var app = app(deadline: .seconds(1))
             try await nodes["n1"].apps.create(app) { _ in }
             try setListening(false, on: nodes)
@@ -81,7 +81,7 @@ struct ReadinessTests {
     }
 
     @Test func aRestartThatReachesNoNodeFails() async throws {
-        try await FakeNodes.with { nodes in
+        try await FakeNodes.withGossip { nodes in
             var app = app()
             app.services[0].node = "n2"
             try await nodes["n1"].apps.create(app) { _ in }
