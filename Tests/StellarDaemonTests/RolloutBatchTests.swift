@@ -188,6 +188,17 @@ import Testing
         }
     }
 
+    @Test func aLongMigrationDoesNotUseUpTheDeadline() {
+        let service = app(1, "v2").services[0]
+        let id = ContainerID(app: "shop", service: "web", replica: 0)
+        let replica = RolloutGate.Replica(id: id, node: "n1", service: service, specification: .init(of: service))
+        let start = ContinuousClock.now
+        var gate = RolloutGate(now: start)
+        let migrated = start + service.update.progressDeadline * 2
+        #expect(gate.verdict([], now: migrated) == .passed)
+        #expect(gate.verdict([replica], now: migrated + .seconds(1)) == .wait([id]))
+    }
+
     @Test func anOldReplicaDoesNotGiveWayToANewOneWhoseNodeDied() throws {
         let before = try desired(app(1, "v1"))
         let first = try firstBatch(of: app(1, "v2"), from: before, PlacementInput(nodes: nodes))

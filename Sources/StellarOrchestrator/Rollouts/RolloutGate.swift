@@ -60,7 +60,8 @@ struct RolloutGate: Sendable {
                 working += 1
             }
         }
-        if working != self.working {
+        // Time in which no replica is pending, such as during a migration, does not count towards the deadline.
+        if working != self.working || pending.isEmpty {
             self.working = working
             lastProgress = now
         }
