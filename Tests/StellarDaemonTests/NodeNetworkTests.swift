@@ -344,6 +344,7 @@ struct NodeNetworkTests {
                     pair.host.guards.others.first?.address == status.address ? true : nil
                 }
                 #expect(pair.host.guards.otherSubnets == [Self.second] && pair.host.plan == nil)
+                #expect(pair.host.reachable == [Self.second])
             }
         }
     }

@@ -12,7 +12,10 @@ extension NodeNetwork {
         if case .vxlan(_, let port) = settings.overlay { guards.vxlanPort = port }
         guards.blocksMetadata = !settings.allowsMetadata
         if let own = settings.guarded { guards.others = await otherNodes(claims.map(\.node), like: own) }
-        try await host.setRules(reachable: appliedPlan?.routes.map(\.destination) ?? [], guards: guards)
+        // After a restart, the previous daemon's routes are in use before this one has a plan. A connection that is
+        // masqueraded in that moment stays masqueraded, and the other node drops all its packets.
+        let claimed = guards.otherSubnets.filter { subnet in !foreign.contains { $0.subnet.overlaps(subnet) } }
+        try await host.setRules(reachable: appliedPlan?.routes.map(\.destination) ?? claimed, guards: guards)
     }
 
     /// Where the other nodes have their APIs and their gossip.

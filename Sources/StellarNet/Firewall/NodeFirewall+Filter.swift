@@ -18,7 +18,7 @@ extension NodeFirewall {
     /// The chain is last in `FORWARD`, so the host's own `ACCEPT` rules take precedence. It does not change the policy of
     /// `FORWARD`, because that would break VPNs and virtual machines that start later and rely on the default.
     var forwardChain: FirewallChain {
-        // `reachable` is empty just after a restart, until the routes have been applied.
+        // `reachable` lacks the nodes that have no route yet.
         let cluster = IPv4Subnet.merged(reachable + guards.otherSubnets)
         let allowed =
             ["-m conntrack --ctstate RELATED,ESTABLISHED,DNAT", "-i \(bridge)"] + cluster.map { "-s \($0)" }
