@@ -86,7 +86,7 @@ check "shows the node" shows first '^NAME +ADDR +OS +UPTIME +CPUS +MEMORY \(USED
 check "shows the app" shows first '^example {13}1 '
 check "inspects the app" shows first '^  Name: example\.redis$'
 check "shows the record" shows first '^example\.redis\.stellar +A +172\.16\.0\.[0-9]+ +nil$'
-check "queries the nameserver" shows first '^172\.16\.0\.[0-9]+$'
+check "queries the nameserver" shows first '^172\.16\.[23]\.[0-9]+$'
 check "gets the value from redis" shows first "^hello from $(hostname)\$"
 check "gets a page by HTTPS" shows first "^Hello from web\\.page\\.[01]\$"
 check "says how to go on" shows first 'make demo-clean'
