@@ -44,6 +44,12 @@ struct DeployOutcomeTests {
             let crash = try await deploy("printf 'no newline'; exit 1")
             #expect(crash.status == 9 && crash.errors.contains("| no newline"), "\(crash)")
 
+            let broken = try await deploy(
+                "mkdir -p /tmp/cgi-bin; printf '#!/bin/sh\\\\necho Status: 500 Error; echo' > /tmp/cgi-bin/index.cgi; "
+                    + "chmod +x /tmp/cgi-bin/index.cgi; exec httpd -f -p 8080 -h /tmp"
+            )
+            #expect(broken.status == 9 && broken.errors.contains("answers with status 500"), "\(broken)")
+
             let log = try await first.sctl("logs", "web.main.0")
             #expect(log.hasPrefix("version one\n101\n") && log.contains("no newline"), "\(log)")
         }

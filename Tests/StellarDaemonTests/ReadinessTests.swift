@@ -156,7 +156,8 @@ struct ReadinessTests {
         report.response = .status(500)
         report.dnsProblem = .elsewhere(["203.0.113.7"])
         report.isCertificatePending = true
-        let advice = ["sctl logs shop.web", "resolves to 203.0.113.7", "sctl proxy certs"]
+        #expect(report.failure?.contains("sctl logs shop.web") == true)
+        let advice = ["resolves to 203.0.113.7", "sctl proxy certs"]
         #expect(report.warnings.elementsEqual(advice) { $0.contains($1) }, "\(report.warnings)")
     }
 

@@ -12,7 +12,7 @@ struct URLCheck: Sendable {
     /// The timeout of a request and of a DNS lookup.
     private static let timeout = Duration.seconds(3)
     /// The proxy learns of a new replica shortly after the replica is ready, so its errors are retried for this long.
-    private static let retryPeriod = Duration.seconds(1)
+    private static let retryPeriod = Duration.seconds(5)
     private static let retryInterval = Duration.milliseconds(50)
 
     var proxy: NodeProxy
@@ -41,7 +41,9 @@ struct URLCheck: Sendable {
                     )
                     guard index < Self.maximumChecks, !place.host.hasPrefix("*.") else { return (index, report) }
                     async let dnsProblem = dnsProblem(of: place.host)
-                    if !report.isCertificatePending, case .running = await proxy.status {
+                    let service = desired.app.services.first { "\(desired.app.name).\($0.name)" == route.services[0] }
+                    let isUnchecked = service?.healthCheck?.probe == HealthCheck.Probe.none
+                    if !isUnchecked, !report.isCertificatePending, case .running = await proxy.status {
                         report.response = await response(from: report.url, isSecure: route.options.tls, using: client)
                     }
                     report.dnsProblem = await dnsProblem

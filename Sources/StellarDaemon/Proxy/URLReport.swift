@@ -29,17 +29,22 @@ struct URLReport: Sendable, Hashable {
         return "Deployed \(service): \(url) (HTTP \(status))"
     }
 
-    var warnings: [String] { [responseWarning, dnsWarning, certificateWarning].compactMap(\.self) }
+    var warnings: [String] { [requestWarning, dnsWarning, certificateWarning].compactMap(\.self) }
 
-    private var responseWarning: String? {
+    /// Why the deploy must fail although its replicas are ready; nil if the URL works or could not be tried.
+    var failure: String? {
         switch response {
-        case nil: nil
-        case .status(let status):
-            status < 500 ? nil : "\(url) answers with status \(status). Check the app's log: sctl logs \(service)"
+        case .status(let status) where status >= 500:
+            "\(url) answers with status \(status). Check the app's log: sctl logs \(service)"
         case .proxyError(let status, let type):
-            "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). See: sctl proxy list"
-        case .failed(let reason): "cannot request \(url) through the proxy: \(reason). See: sctl proxy status"
+            "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). See: sctl why \(service)"
+        case .status, .failed, nil: nil
         }
+    }
+
+    private var requestWarning: String? {
+        guard case .failed(let reason) = response else { return nil }
+        return "cannot request \(url) through the proxy: \(reason). See: sctl proxy status"
     }
 
     private var dnsWarning: String? {
