@@ -22,7 +22,9 @@ struct AccessRecords: Sendable {
 
     /// When the last of the windows closes, in seconds since 1970; nil if all are closed.
     func windowEnd(of windows: [Window] = Window.allCases, now: Int64) -> Int64? {
-        windows.compactMap { kind -> Int64? in
+        // An operator's decision overrides the initial window, even if a new daemon writes that window later.
+        let isDecided = store.contains(Window.manual.rawValue, in: Tables.admissionWindow)
+        return windows.filter { $0 == .manual || !isDecided }.compactMap { kind -> Int64? in
             guard let window = store.get(kind.rawValue, from: Tables.admissionWindow) else { return nil }
             // A clock that jumps back must not reopen an old window.
             let isOpen = now >= window.start.seconds - Self.clockTolerance && now < window.end.seconds
@@ -30,16 +32,14 @@ struct AccessRecords: Sendable {
         }.max()
     }
 
-    /// Opens a window for `length` seconds, in place of any other.
+    /// Opens a window for `length` seconds.
     func openWindow(_ kind: Window, length: Int64, now: Int64) async throws {
         let window = AccessWindow.with { ($0.start.seconds, $0.end.seconds) = (now, now + length) }
-        try await store.write(
-            Window.allCases.map { Tables.admissionWindow.put($0 == kind ? window : nil, at: $0.rawValue) }
-        )
+        try await store.write([Tables.admissionWindow.put(window, at: kind.rawValue)])
     }
 
     func closeWindow() async throws {
-        try await store.write(Window.allCases.map { Tables.admissionWindow.delete($0.rawValue) })
+        try await openWindow(.manual, length: 0, now: 0)
     }
 
     /// When the gossip key was changed last, in seconds since 1970; nil where nobody knows.
