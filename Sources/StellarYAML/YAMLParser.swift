@@ -85,6 +85,8 @@ final class YAMLParser {
         let position = offset(of: state.problem_mark)
         if position < input.count, input[position] == UInt8(ascii: "\t") {
             message = "invalid YAML: indent with spaces, not tabs"
+        } else if state.context.map({ String(cString: $0).hasSuffix("an alias") }) == true {
+            message = "invalid YAML: put a value that starts with * in quotes"
         } else if let context = state.context {
             message += " \(String(cString: context)) that starts on line \(state.context_mark.line + 1)"
         }

@@ -97,7 +97,7 @@ struct RolloutTests {
             )
             #expect(try versions(nodes) == ["1"] && nodes.running == before)
             let why = try await nodes["n2"].view.why("demo")
-            #expect(why.contains { $0.hasPrefix("demo has the form from before: demo.web.3 does not work") }, "\(why)")
+            #expect(why.contains { $0.hasPrefix("demo was rolled back: demo.web.3 does not work") }, "\(why)")
             // A later command builds on what runs.
             try await nodes["n2"].apps.scale("demo", to: 4) { _ in }
             #expect(try versions(nodes) == ["1"] && count(nodes) == 4)

@@ -86,9 +86,9 @@ import Testing
         #expect(world.machine.status.healthReason == "dead; it is not restarted: the restart policy is never")
         for _ in 1...2 { try world.check(.unhealthy("worse")) }
         #expect(world.machine.status.healthReason == "worse; it is not restarted: the restart policy is never")
-        // Another check says the same, once.
+        // A check with other timings keeps the result.
         var running = SlotRunner.Running(pid: 7, address: SlotTable.address)
-        running.check = HealthCheck(probe: .tcp(port: 2), interval: .seconds(5), retries: 2)
+        running.check = HealthCheck(probe: .tcp(port: 1), interval: .seconds(6), retries: 2)
         world.effects = world.machine.check(running, world.now)
         #expect(world.machine.status.healthReason == "worse; it is not restarted: the restart policy is never")
         try world.check(.healthy)

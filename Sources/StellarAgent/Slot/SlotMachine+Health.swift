@@ -29,9 +29,10 @@ extension SlotMachine {
         }
         var previous = checks?.pid == running.pid ? checks : nil
         if previous?.tracker.check == check { return [] }
-        // A readiness check says nothing about another port, and its failure says nothing about another check.
+        // A result says nothing about another probe, so a deploy must wait for the new one.
         let wasNotReady = previous.map { $0.tracker.check.isReadinessOnly && !$0.tracker.isFinished } ?? false
-        let startsOver = previous != nil && (check.isReadinessOnly || wasNotReady)
+        let startsOver =
+            previous.map { $0.tracker.check.probe != check.probe || check.isReadinessOnly || wasNotReady } ?? false
         if startsOver {
             previous = nil
             status.healthReason = ""

@@ -18,7 +18,7 @@ struct WaitOption: ParsableArguments {
     )
     var wait: Goal?
 
-    @Option(name: .long, help: ArgumentHelp("How long to wait at most.", valueName: "duration"))
+    @Option(name: .long, help: ArgumentHelp("The time limit of --wait.", valueName: "duration"))
     var waitLimit = "30s"
 
     func validate() throws { _ = try limit }

@@ -117,6 +117,8 @@ struct ProgressModel {
         }
         guard before.state != slot.state || before.message != slot.message else { return nil }
         let place = slot.node.isEmpty ? "" : " on \(slot.node)"
+        // Avoid "waiting: waiting for db".
+        if slot.node.isEmpty, slot.message.hasPrefix(slot.displayState + " ") { return "\(slot.name): \(slot.message)" }
         let message = slot.message.isEmpty ? "" : ": \(slot.message)"
         return "\(slot.name): \(slot.displayState)\(place)\(message)"
     }

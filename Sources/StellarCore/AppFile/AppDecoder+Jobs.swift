@@ -3,6 +3,9 @@ extension AppDecoder {
     private static let timeouts = Duration.seconds(1)...Duration.seconds(7 * 86_400)
 
     mutating func job(_ fields: DocumentReader.Fields) -> JobPolicy? {
+        if fields.isNull("job") {
+            report("job", of: fields, "has no value; for a job that runs in each deploy, write {}")
+        }
         let hints = ["cron": "use \"schedule\"", "triggers": "use \"schedule\" or \"manual\""]
         guard let node = fields.node("job"),
             let inner = reader.object(node, fields.path("job"), of: "a job", known: AppSchema.job.names, hints: hints)

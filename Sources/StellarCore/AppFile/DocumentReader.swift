@@ -56,6 +56,9 @@ package struct DocumentReader {
             return node
         }
 
+        /// Whether the member is present with the value null, as in YAML's `name:` without a value.
+        package func isNull(_ name: String) -> Bool { nodes[name]?.value == .null }
+
         /// The offset of the member, or of the object if there is no such member.
         package func offset(_ name: String) -> Int { nodes[name]?.offset ?? offset }
     }

@@ -56,7 +56,8 @@ struct AppExplainer {
                 let state = volumeProblems[id].map { waitingForVolumes(id, on: node, problems: $0) }
                 return (state ?? slot(id, node, desired, now)) + move(id, node, desired, now)
             }
-            return (slots.isEmpty ? [] : [summary(slots)]) + stopped + refusedHosts() + rollout(desired)
+            let containers = slots.filter { desired.app.service(named: $0.slot.service)?.job == nil }
+            return (containers.isEmpty ? [] : [summary(containers)]) + stopped + refusedHosts() + rollout(desired)
                 + record(desired, now) + replicas + going.map(removal)
         }
         guard let version = picture.cache.versions[selection.app]?.command else { return nil }
@@ -77,17 +78,24 @@ struct AppExplainer {
     /// Describes the progress of the current rollout, and the reason for a rollback if there was one.
     private func rollout(_ desired: DesiredApp) -> [String] {
         let name = selection.app
-        let back =
-            desired.rollbackReason.isEmpty ? [] : ["\(name) has the form from before: \(desired.rollbackReason)."]
+        let back = desired.rollbackReason.isEmpty ? [] : ["\(name) was rolled back: \(desired.rollbackReason)."]
         guard let rollout = desired.rollout else { return back }
-        let old = rollout.services.count
-        let form = desired.rollbackReason.isEmpty ? "new form" : "form from before"
-        let progress = "\(desired.assignment.count - old) of \(count(desired.assignment.count)) have the \(form)"
-        guard rollout.state == .paused else { return back + ["A rollout is under way: \(progress)."] }
+        let updated = desired.placed.assignment.count - rollout.slots.count
+        let version = desired.rollbackReason.isEmpty ? "new" : "previous"
+        let progress = "the \(version) version is on \(updated) of \(count(desired.assignment.count))"
+        guard rollout.state == .paused else {
+            let stages = rollout.stages.keys.sorted().map { service in
+                let status = desired.describeStage(of: service) { id in
+                    desired.assignment[id].flatMap { picture.status(id, on: $0) }
+                }
+                return "\(name).\(service) is \(status)."
+            }
+            return back + ["A rollout is in progress: \(progress)."] + stages
+        }
         let reason = rollout.reason.isEmpty ? "" : "; \(rollout.reason)"
+        let undo = rollout.isFirstDeploy ? "To remove the app: sctl rm" : "To go back: sctl apps rollout undo"
         return back + [
-            "The rollout is paused: \(progress)\(reason). To go on: sctl apps rollout resume \(name). To go back: sctl apps "
-                + "rollout undo \(name)."
+            "The rollout is paused: \(progress)\(reason). To continue: sctl apps rollout resume \(name). \(undo) \(name)."
         ]
     }
 
@@ -162,6 +170,11 @@ struct AppExplainer {
         let node = picture.node(name)
         let status = picture.status(id, on: name)
         guard node.isAvailable else { return [waiting(id, for: node, status, desired)] }
+        if desired.isHeld(id) { return ["\(id) on \(name) waits for its dependencies or steps."] }
+        if desired.app.service(named: id.service)?.job != nil, let status {
+            let state = status.state == .known(.running) ? "\(status.reason) is in progress" : status.reason
+            return ["Job \(id.app).\(id.service) on \(name): \(state)."] + output(status)
+        }
         guard let status else {
             return ["\(id) is assigned to \(name), which has not reported its state yet."]
         }

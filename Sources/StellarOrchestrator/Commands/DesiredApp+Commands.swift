@@ -44,12 +44,10 @@ extension DesiredApp {
                 "\(app.name).\(service.name) has one replica on each node; to change that, remove its \"mode\""
             )
         }
-        if let rollout, rollout.state == .paused, rollout.isChanging(service.name) {
-            let reason = rollout.reason.isEmpty ? "" : ": \(rollout.reason)"
-            throw AppError(
-                .failedPrecondition,
-                "the rollout of \(app.name) is paused\(reason); first: sctl apps rollout resume \(app.name), or undo"
-            )
+        if let rollout, rollout.state == .paused,
+            rollout.isChanging(service.name) || rollout.stages[service.name] != nil
+        {
+            try checkNoRollout()
         }
         return service.name
     }
@@ -110,7 +108,15 @@ extension DesiredApp {
 
     /// Refuses to add or remove replicas during a rollout, because the next batch or a rollback would undo the change.
     func checkNoRollout() throws {
-        guard rollout != nil else { return }
+        guard let rollout else { return }
+        guard rollout.state != .paused else {
+            let reason = rollout.reason.isEmpty ? "" : ": \(rollout.reason)"
+            let advice =
+                rollout.isFirstDeploy
+                ? "deploy it again, or remove it: sctl rm \(app.name)"
+                : "first: sctl apps rollout resume \(app.name), or undo"
+            throw AppError(.failedPrecondition, "the rollout of \(app.name) is paused\(reason); \(advice)")
+        }
         throw AppError(
             .failedPrecondition,
             "\(app.name) is changing to a new version; wait until it has (see: sctl why \(app.name)), or first: "

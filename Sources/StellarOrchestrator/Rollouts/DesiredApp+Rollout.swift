@@ -8,6 +8,7 @@ extension DesiredApp {
     ///
     /// - Parameter runsSteps: whether `pre_start` steps and jobs run.
     func firstBatch(from previous: DesiredApp?, _ input: PlacementInput, runsSteps: Bool = true) throws -> DesiredApp {
+        if runsSteps { try checkStepsCanRun(after: previous) }
         let first = try (previous.map(rollout) ?? self).staged(after: previous, runsSteps: runsSteps).nextBatch(input)
         guard first.rollout != nil else { return first }
         // A rollout stores the old and new revisions in one record. If that record exceeds the store's size limit, skip the

@@ -1,5 +1,5 @@
-import StellarCore
-import StellarState
+package import StellarCore
+package import StellarState
 
 // Pure functions that order a deploy: `depends_on`, `pre_start` steps and jobs.
 extension DesiredApp {
@@ -36,6 +36,19 @@ extension DesiredApp {
             rollout ?? Rollout(former: [previous?.rollbackTarget ?? .init(app: App(name: app.name), images: [:])])
         staged.rollout?.stages = stages
         return staged
+    }
+
+    /// Throws if a changed service has `pre_start` steps but no replicas. Scaling it up later would start the new revision
+    /// without its migration.
+    func checkStepsCanRun(after previous: DesiredApp?) throws {
+        let before = previous?.pinned
+        for service in pinned.services where service.replicas == 0 && !service.preStart.isEmpty && !service.isGlobal {
+            guard before?.service(named: service.name)?.runHashes != service.runHashes else { continue }
+            throw AppError(
+                .failedPrecondition,
+                "\(app.name).\(service.name) has 0 replicas, so its pre_start steps cannot run. Set \"replicas\" to 1 or more"
+            )
+        }
     }
 
     /// The reason why a staged service cannot begin yet; nil if it can.
@@ -181,6 +194,12 @@ struct StagePlanner {
 }
 
 extension DesiredApp {
+    /// Says what a staged service is doing, for `sctl why`: `waiting for db to be healthy`.
+    package func describeStage(of service: String, status: (ContainerID) -> ReplicaStatus?) -> String {
+        if let run = rollout?.stages[service]?.run { return "running \(describeStep(of: service)) on \(run.node)" }
+        return obstacle(to: service, status: status) ?? "about to start"
+    }
+
     /// Names the next step of a staged service: `the job`, or `pre_start step 2 (./manage.py migrate)`.
     func describeStep(of name: String) -> String {
         guard let service = app.service(named: name), let index = rollout?.stages[name]?.steps.first,

@@ -32,6 +32,8 @@ struct RolloutDriver {
     /// are updated when their node recovers.
     private var deferred: [ContainerID: String] = [:]
 
+    /// Whether this driver has seen the rollout fail.
+    private var hasAborted = false
     /// The last progress message of each staged service that is waiting.
     private var stageMessages: [String: String] = [:]
     /// When a stage last advanced or had a reason to wait that has its own time limit.
@@ -112,10 +114,17 @@ struct RolloutDriver {
                 continue
             }
             if desired.hasSucceeded { return nil }
+            reportFailure(desired.rollout?.reason ?? desired.rollbackReason)
             guard let rollout = desired.rollout else {
+                let isReachable = await context.nodes().availableIDs.isSuperset(
+                    of: desired.assignment.entries.map(\.node)
+                )
+                let state =
+                    isReachable
+                    ? "which is still running" : "but some of its nodes are unreachable and do not know that yet"
                 throw AppError(
                     .aborted,
-                    "\(desired.rollbackReason). \(name) was rolled back, and its previous version is running"
+                    "\(desired.rollbackReason). \(name) was rolled back to its previous version, \(state)"
                 )
             }
             if rollout.isFirstDeploy, !rollout.reason.isEmpty {
@@ -129,6 +138,17 @@ struct RolloutDriver {
                 "the rollout of \(name) is paused\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")"
             )
         }
+    }
+
+    /// Tells the user about a failure that this driver did not see itself, because another node drove that part of the rollout.
+    ///
+    /// - Parameter reason: starts with the name of the replica or service, unless a user paused or undid the rollout.
+    private func reportFailure(_ reason: String) {
+        guard !hasAborted, let failed = Selection(String(reason.prefix { $0 != " " && $0 != ":" })), failed.app == name,
+            let service = failed.service
+        else { return }
+        let id = ContainerID(app: name, service: service, replica: failed.replica ?? 0)
+        progress(SlotProgress(id: failed.replica == nil ? id.run(0) : id, state: .failed))
     }
 
     private func dispatch(_ desired: DesiredApp, _ version: AppVersion) async -> [SlotFailure] {
@@ -249,8 +269,10 @@ struct RolloutDriver {
                 let limit = desired.app.service(named: stuck)?.update.progressDeadline,
                 now - lastStageProgress >= limit
             {
-                let reason = "\(name).\(stuck): gave up after \(GoDuration.format(limit)) of \(messages[stuck] ?? "")"
-                try await abort(desired, version, service: stuck, because: reason)
+                let outcome = rollout.stages[stuck]?.run == nil ? "" : "; the step may still have run"
+                let reason = "gave up after \(GoDuration.format(limit)) of \(messages[stuck] ?? "")\(outcome)"
+                report(.failed, of: stuck, in: desired, reason)
+                try await abort(desired, version, service: stuck, because: "\(name).\(stuck): \(reason)")
             } else {
                 alarm.set(now + Self.period)
                 await alarm.wait()
@@ -315,6 +337,7 @@ struct RolloutDriver {
         because reason: String
     ) async throws {
         failures = []
+        hasAborted = true
         let pauses =
             desired.app.service(named: service)?.update.onFailure == .pause
             || !desired.rollbackReason.isEmpty || desired.rollout?.isFirstDeploy == true

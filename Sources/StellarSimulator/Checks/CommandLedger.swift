@@ -60,7 +60,7 @@ struct CommandLedger {
         /// Whether this command, rather than an automatic rollback, may be the reason why `earlier` no longer applies.
         func mayHaveReplaced(_ earlier: Command) -> Bool {
             if let version, let other = earlier.version, version >= other { return version != other }
-            if case .failed(let error) = outcome, error.message.contains("was rolled back, and"), case .create = kind {
+            if case .failed(let error) = outcome, error.message.contains("was rolled back to"), case .create = kind {
                 return mayRepeat
             }
             return endTime >= earlier.time || mayRepeat

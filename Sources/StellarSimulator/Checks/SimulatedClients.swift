@@ -112,7 +112,7 @@ extension ClusterSimulation {
         switch outcome {
         case .acknowledged(command): break
         case .failed(let error)
-        where error.message.contains("was rolled back, and") || error.message.hasPrefix("the rollout of"): break
+        where error.message.contains("was rolled back to") || error.message.hasPrefix("the rollout of"): break
         default: return nil
         }
         return CommandLedger.RolloutReport(desired, command: command)

@@ -72,6 +72,7 @@ struct DeployOrderTests {
             test.wait(60)
             test.expect(test.programs, ["db 1", "worker 1"])
             test.deploy(broken, refusal: "exited with status 1")
+            test.run(.scale("shop.web", replicas: 3), refusal: "is paused")
             test.run(.rollout("shop", .undo), refusal: "no earlier version")
             test.run(.rollout("shop", .resume), refusal: "exited with status 1")
             test.expect(test.started.count { $0 == "migrate 1" }, 3)
@@ -105,9 +106,29 @@ struct DeployOrderTests {
         try await DatabaseCluster.with(app(port: 80)) { test in
             let before = test.running
             for host in test.cluster.hosts { host.unhealthy = ["db"] }
-            test.deploy(app(port: 81), refusal: "its previous version is running")
+            test.deploy(app(port: 81), refusal: "previous version, which is still running")
             test.expect(test.running, before)
             test.expect(test.cluster.lives[0]?.daemon?.reconciler.cache.current.apps["shop"]?.app, app(port: 80))
+        }
+    }
+
+    @Test func aMigrationIsNotSkippedWhileItsServiceIsScaledToZero() async throws {
+        let second = try Self.shop(2)
+        try await DatabaseCluster.with(Self.shop(1)) { test in
+            test.run(.scale("shop.web", replicas: 0))
+            test.run(.deploy(second, keepingScaleOf: ["web"]), refusal: "its pre_start steps cannot run")
+        }
+    }
+
+    @Test func aDeployThatChangesOnlyTheHealthCheckWaitsForIt() async throws {
+        @Sendable func app(checking command: String) -> App {
+            DatabaseCluster.shop {
+                $0.healthCheck = HealthCheck(probe: .exec(command: [command]), interval: .seconds(20))
+            }
+        }
+        try await DatabaseCluster.with(app(checking: "true")) { test in
+            for host in test.cluster.hosts { host.unhealthy = ["db"] }
+            test.deploy(app(checking: "false"), refusal: "unhealthy")
         }
     }
 

@@ -34,6 +34,7 @@ struct JobTests {
         (#""replicas": 2"#, #""job": {}, "restart": "on-failure""#, #"use "retries""#),
         (#""replicas": 2"#, #""job": {"schedule": "61 * * * *"}"#, "job.schedule"),
         (#""replicas": 2"#, #""job": {"schedule": "@daily", "timezone": "../x"}"#, "is not a time zone"),
+        (#""replicas": 2"#, #""job": null"#, "has no value"),
         (#""replicas": 2"#, #""pre_start": [{"user": "root"}]"#, "must name a program"),
     ])
     func aMistakeIsExplained(first: String, second: String, message: String) {
