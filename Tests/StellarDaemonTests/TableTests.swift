@@ -46,4 +46,20 @@ import Testing
         let backup = [missing, try route("10.2.0.0/16", via: "10.0.0.9")]
         #expect(Tables.changes(restoring: backup, over: present.map(entry)) == [missing])
     }
+
+    @Test func aRestoreDoesNotRepeatARollout() {
+        let app = App(name: "shop", services: [Service(name: "web", image: "docker.io/library/shop:2")])
+        let finished = DesiredApp(app: app, assignment: Assignment(), createdAt: 1)
+        var started = finished
+        started.rollout = Rollout(former: [.init(app: App(name: "shop"), images: [:])])
+        started.rollout?.stages["web"] = Rollout.Stage(isNew: true, steps: [0])
+        let command = AppVersion.Write(stamp: StoreStamp(rawValue: 1), origin: "a")
+        let backup = [
+            Tables.apps.put(started, at: "shop"),
+            Tables.rollouts.put(started, at: RolloutStatusKey(app: "shop", command: command, rank: .provisional)),
+            Tables.rollouts.put(finished, at: RolloutStatusKey(app: "shop", command: command, rank: .reported)),
+        ]
+        #expect(Tables.changes(restoring: backup, over: []).first == Tables.apps.put(finished, at: "shop"))
+        #expect(Tables.changes(restoring: backup, over: backup.map(entry)).isEmpty)
+    }
 }

@@ -26,7 +26,23 @@ extension Tables {
             }
         }
         let extra = Set(held.keys).subtracting(backup.map(\.key)).filter { rule($0) == .replace }
-        return writes + extra.sorted().map { StoreChange($0, nil) }
+        return writes.map { finishingRollout(of: $0, in: backup) } + extra.sorted().map { StoreChange($0, nil) }
+    }
+
+    /// Replaces a restored revision that starts a rollout with the last state of that rollout. A restored revision counts as a
+    /// new command, so it would otherwise repeat the rollout, including its migrations.
+    private static func finishingRollout(of change: StoreChange, in backup: [StoreChange]) -> StoreChange {
+        guard let name = apps.layout.keyText(of: change.key), change.value.flatMap({ DesiredApp($0) })?.rollout != nil
+        else { return change }
+        let statuses = backup.compactMap { status in
+            rollouts.layout.keyText(of: status.key).flatMap(RolloutStatusKey.init).map {
+                (key: $0, value: status.value)
+            }
+        }
+        let last = statuses.filter { $0.key.app == name }.max {
+            ($0.key.command, $0.key.rank) < ($1.key.command, $1.key.rank)
+        }
+        return StoreChange(change.key, last?.value ?? change.value)
     }
 }
 
