@@ -96,7 +96,9 @@ struct ProxyTests {
             for upstream in ["https", "h2c"] {
                 let app = Self.app(upstream, image, host: "\(upstream).test")
                     .replacing(#""tls": false"#, with: #""upstream": "\#(upstream)""#)
-                try await node.sctl("apps", "create", "-f", try node.file("\(upstream).json", app))
+                // This server does not speak that protocol either, so the deploy fails, but the app stays.
+                let deploy = try await node.run("apps", "create", "-f", try node.file("\(upstream).json", app))
+                #expect(deploy.status == 9 && deploy.errors.contains("the proxy cannot reach"), "\(deploy)")
                 try await node.sctl("apps", "scale", "\(upstream).page", "0")
                 try await eventually("\(upstream): 503, and when to try again") {
                     let answer = try await node.inside(
