@@ -87,7 +87,10 @@ extension ClusterSimulation {
         guard hosts[index].disk.isFull != isFull else { return }
         hosts[index].disk.isFull = isFull
         guard let life = lives[index], let database = life.daemon?.database else { return }
-        task(life) { try? await database.read { try $0.execute("PRAGMA query_only = \(isFull)") } }
+        // Read the flag late, because the tasks of two calls can run in either order.
+        task(life) { [host = hosts[index]] in
+            try? await database.read { try $0.execute("PRAGMA query_only = \(host.disk.isFull)") }
+        }
     }
 
     /// Replaces the disk that has a node's volumes with an empty one, and reboots the host. Does not restart the daemon.
