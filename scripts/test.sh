@@ -135,7 +135,7 @@ tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing -
 proxy='^IntegrationTests\.(Proxy[A-Za-z]*|Ending)Tests'
 with_newest='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder|NewestPrograms|Readme)Tests|^StellarDaemonTests\.ProxyConfigurationTests'
 apps='^IntegrationTests\.((App[A-Za-z]*|Address|DatabaseMove|Store|Stranger)FaultTests)'
-clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests|HostNetworkTests|DatabaseTests/noDeploy)'
+clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|ShopTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests|HostNetworkTests|DatabaseTests/noDeploy)'
 services='^IntegrationTests\.(HealingOnNodes|ExampleApp|ContainerSecurity|AccessAttack|CertificateOrder|Tutorial|Port|Rollout|Volume)Tests'
 in_turn=(flock --close "$newest")
 begin 60 "integration tests: proxy" "${in_turn[@]}" "${in_own_network[@]}" "${tests[@]}" --filter "$proxy" "$@" || true
