@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-/// What a deploy reports about real containers and a real proxy.
+/// Checks a deploy's output and exit status, with real containers and a real proxy.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy), .timeLimit(.minutes(10)))
 struct DeployOutcomeTests {
     @Test func aDeployPrintsItsURLOrExplainsItsFailure() async throws {

@@ -51,7 +51,7 @@ public struct PreStartStep: Sendable, Hashable {
     }
 }
 
-/// What a deploy waits for before it starts or updates a dependent service. Raw values are those of the Compose Specification.
+/// The condition of a `depends_on` entry. The raw values match the Compose Specification.
 public enum DependencyCondition: String, Sendable, Hashable, CaseIterable {
     /// A replica of the dependency is running.
     case started = "service_started"

@@ -95,7 +95,7 @@ actor ServiceAddresses {
         forwarded = forwards
     }
 
-    /// The services that need an address. Those of apps with a container on this node come first.
+    /// The services that need an address. Apps that have a container on this node are listed first.
     private func wantedServices() -> [(name: String, isStopped: Bool)] {
         let local = Set(allocator.owners.all.values.map(\.app))
         let apps = cache.current.apps.sorted { $0.key < $1.key }

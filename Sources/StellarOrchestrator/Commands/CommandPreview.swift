@@ -1,7 +1,7 @@
 import StellarCore
 package import StellarState
 
-/// What a command would do to an app, for `--dry-run`.
+/// The result of a dry run: an app's state before and after a command, the steps that would run, and any downtime.
 package struct CommandPreview: Sendable {
     /// nil if the app does not exist yet.
     package let before: DesiredApp?

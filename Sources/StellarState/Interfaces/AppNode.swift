@@ -30,7 +30,7 @@ package protocol AppNode: Sendable {
     func restart(_ ids: [ContainerID], _ progress: @escaping ProgressHandler) async throws -> AppOutcome
     /// The last ``SlotFailure/logLines`` lines of a replica's output; empty if the node does not answer in time.
     ///
-    /// - Parameter since: a time in milliseconds since 1970. The lines start with the process that was running then.
+    /// - Parameter since: a time in milliseconds since 1970. The lines start with the process that started closest to it.
     func lastLines(of id: ContainerID, since: Int64) async -> [String]
     /// Performs a volume operation, such as a copy or move, on the node. This call is not idempotent, and can take hours.
     ///
