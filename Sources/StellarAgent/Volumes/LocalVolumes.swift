@@ -69,6 +69,15 @@ struct LocalVolumes: Sendable {
         statuses.values.filter { $0.role != .copy && primary($0.volume) == nil }.map(\.volume).sorted()
     }
 
+    /// Returns this node's copy of the volume if it is newer than the data that the primary is sending. That happens when the
+    /// primary's disk was restored from a snapshot.
+    func copy(newerThan incoming: VolumeStatus) -> VolumeStatus? {
+        guard let own = statuses[incoming.volume], own.role == .copy, own.claim.id == incoming.claim.id,
+            catalog.primary(of: incoming.volume) == incoming.claim
+        else { return nil }
+        return own.sequence >= incoming.sequence ? own : nil
+    }
+
     /// Throws unless a copy arriving from another node may overwrite this node's data of the same volume. Overwriting is safe
     /// only if the local data is an earlier copy of the same primary.
     func checkReplaceable(by incoming: VolumeStatus) throws(Cause) {
@@ -77,7 +86,7 @@ struct LocalVolumes: Sendable {
             throw Cause(.aborted, "the primary of volume \(volume) has changed (see: sctl volumes list)")
         }
         guard let own = statuses[volume] else { return }
-        guard own.role == .copy, own.claim.id == incoming.claim.id, own.sequence <= incoming.sequence else {
+        guard own.role == .copy, own.claim.id == incoming.claim.id, own.sequence < incoming.sequence else {
             throw Cause(
                 .failedPrecondition,
                 "\(node) has data of volume \(volume) that the primary may lack. To save it: sctl volumes backup \(volume) --node "

@@ -10,7 +10,7 @@ extension VolumeKeeper {
     func edit(_ action: VolumeRequest.Action, _ volumes: [VolumeID]) async throws {
         try await changing(volumes[0].app) { local in
             switch action {
-            case .prepare(let transfer): return try await prepare(transfer, local)
+            case .prepare(let transfer): return try await prepare(transfer, &local)
             case .commit(let transfer): return try await commit(transfer, &local)
             case .discard(let token): return await discard(token)
             case .accept: return try await checkPrimaries(volumes, local)
@@ -157,7 +157,12 @@ extension VolumeKeeper {
 
     // MARK: Receiving copies
 
-    private func prepare(_ transfer: VolumeTransfer, _ local: LocalVolumes) async throws {
+    private func prepare(_ transfer: VolumeTransfer, _ local: inout LocalVolumes) async throws {
+        // The primary's number catches up as it makes copies for other nodes, so record now that this data is newer.
+        for var own in transfer.copies.compactMap(local.copy(newerThan:)) {
+            own.role = .diverged
+            try await write(own, &local)
+        }
         for copy in transfer.copies { try local.checkReplaceable(by: copy) }
         for copy in transfer.copies {
             // Accept only one incoming transfer per volume. Discarding the earlier transfer also makes its commit fail, in case
@@ -214,12 +219,12 @@ extension VolumeKeeper {
         try await changing(volumes[0].app) { _ in try await disk.whileFrozen(try await disk.users(of: volumes), body) }
     }
 
-    /// After another node has committed a transfer, stores each copy's sequence number in the local primary's status, so that
-    /// the next copy gets a higher number.
-    func countCopies(_ transfer: VolumeTransfer) async throws {
+    /// Saves each copy's sequence number in the status of its primary. Call this before the target commits the copies, so that
+    /// a copy never has a higher number than its primary.
+    func saveSequenceNumbers(of transfer: VolumeTransfer) async throws {
         try await changing(transfer.copies[0].volume.app) { local in
             for copy in transfer.copies {
-                guard var status = local.primary(copy.volume) else { continue }
+                guard var status = local.primary(copy.volume) else { throw await unavailable(copy.volume, local) }
                 status.sequence = copy.sequence
                 try await write(status, &local)
             }

@@ -33,9 +33,7 @@ struct VolumeSender: Sendable {
             let sizes = try await keeper.whileFrozen(volumes) {
                 try await withinFreezeLimit { try await pass(transfer, isFinal: true) }
             }
-            let entries = try await call(.commit(transfer.finished(at: time, sizes: sizes)))
-            try? await keeper.countCopies(transfer)
-            return entries
+            return try await commit(transfer.finished(at: time, sizes: sizes))
         }
     }
 
@@ -50,7 +48,7 @@ struct VolumeSender: Sendable {
                 try await reconciler.stopUsers(of: volumes, because: "its volumes are moving to \(target.id)")
                 let sizes = try await pass(transfer, isFinal: true)
                 let finished = transfer.finished(at: reconciler.clock.unixSeconds, sizes: sizes)
-                let entries = try await call(.commit(finished))
+                let entries = try await commit(finished)
                 try? await reconciler.store.take(entries)
                 try Task.checkCancellation()
                 let claims = try await reconciler.queue.perform { try await keeper.handOver(finished, to: target.id) }
@@ -118,6 +116,11 @@ struct VolumeSender: Sendable {
             sizes.append(size)
         }
         return sizes
+    }
+
+    private func commit(_ transfer: VolumeTransfer) async throws -> [StoreEntry] {
+        try await keeper.saveSequenceNumbers(of: transfer)
+        return try await call(.commit(transfer))
     }
 
     private func call(_ action: VolumeRequest.Action, adding claims: [VolumeClaim] = []) async throws -> [StoreEntry] {

@@ -132,25 +132,24 @@ extension ClusterSimulation {
     /// Checks that each volume with a standby policy gets enough copies that have all writes made so far.
     func checkStandbyCopies() {
         guard let cache = lives[0]?.daemon?.reconciler.cache else { return }
-        var due: [(volume: VolumeID, contents: VolumeContents, copies: Int, home: Int)] = []
+        var due: [(volume: VolumeID, group: [VolumeID], contents: VolumeContents, copies: Int, home: Int)] = []
         for desired in cache.current.apps.values {
             for volume in Set(desired.volumeUsers.flatMap(\.volumes)).sorted() {
                 guard let policy = desired.standby(of: volume), let node = desired.volumes.primary(of: volume)?.node,
                     let contents = hosts[index(of: node)].disk.contents(of: volume)
                 else { continue }
-                // A node that has diverged data cannot take a copy.
-                let group = desired.volumes(tiedTo: volume)
-                let able = hosts.count { host in !group.contains { host.disk.volumes[$0]?.status.role == .diverged } }
-                due.append((volume, contents, min(policy.copies, able - 1), index(of: node)))
+                due.append((volume, desired.volumes(tiedTo: volume), contents, policy.copies, index(of: node)))
             }
         }
         _ = run(within: .seconds(90)) {
-            due.removeAll { volume, contents, copies, home in
+            due.removeAll { volume, group, contents, copies, home in
                 let disks = hosts.indices.filter { $0 != home }.map { hosts[$0].disk }
-                return disks.count { $0.contents(of: volume)?.contains(contents) == true } >= copies
+                // A node that has diverged data cannot take a copy. It may notice only now that its data has diverged.
+                let able = disks.count { disk in !group.contains { disk.volumes[$0]?.status.role == .diverged } }
+                return disks.count { $0.contents(of: volume)?.contains(contents) == true } >= min(copies, able)
             }
             return due.isEmpty
         }
-        for (volume, _, _, _) in due { ledger.add(.standby, at: time, "\(volume)\(ledger.history(of: volume.app))") }
+        for volume in due.map(\.volume) { ledger.add(.standby, at: time, "\(volume)\(ledger.history(of: volume.app))") }
     }
 }

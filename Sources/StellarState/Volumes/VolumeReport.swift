@@ -75,7 +75,8 @@ package struct VolumeReport: Sendable {
         case .ready: return nil
         case .deleted:
             guard let target = claims.lazy.compactMap(\.renamedTo).first else {
-                return "volume \(volume) was deleted. To bring it back: sctl volumes undelete \(volume)"
+                let undelete = "If it is still in the trash, bring it back: sctl volumes undelete \(volume)"
+                return "volume \(volume) was deleted. " + choices(undelete, now: now)
             }
             return "volume \(volume) was renamed to \(target). Use the new name in the app file"
         case .conflict:
@@ -153,14 +154,17 @@ extension LiveAppCache {
         }
     }
 
-    /// A report for each volume that exists or has data on some node, sorted.
+    /// A report for each volume that exists, has data on some node, or was deleted while a replica needs it. Sorted by volume.
     ///
     /// - Parameter app: nil for all apps.
     package func volumeReports(of app: String? = nil, nodes: [NodeView]) -> [VolumeReport] {
         let catalog = volumeCatalog(of: app)
         let holders = Dictionary(grouping: store.volumes(of: app), by: \.id)
         let available = nodes.availableIDs
-        return Set(catalog.volumes.filter(catalog.exists)).union(holders.keys).sorted().map {
+        let needed = catalog.volumes.filter {
+            catalog.exists($0) || current.apps[$0.app]?.replicas(using: $0).isEmpty == false
+        }
+        return Set(needed).union(holders.keys).sorted().map {
             VolumeReport($0, catalog: catalog, holders: holders[$0] ?? [], available: available, store: store)
         }
     }

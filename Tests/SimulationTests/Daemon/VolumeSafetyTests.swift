@@ -242,6 +242,45 @@ struct VolumeSafetyTests {
         }
     }
 
+    /// Deleting a volume whose disk is not mounted puts nothing in the trash.
+    @Test(arguments: [true, false]) func aReplicaOfADeletedVolumeOffersChoicesThatWork(hasData: Bool) async throws {
+        try await DatabaseCluster.with { test in
+            test.cluster.unmountVolumes(of: 0)
+            test.cluster.restart(0)
+            test.wait(30)
+            // Only a delete that races with a start gets past the check that the volume is unused.
+            test.run { try await $0.volumes.perform(.delete, [#require(VolumeID("shop.data"))], on: "n0") { _ in } }
+            if hasData { test.cluster.mountVolumes(of: 0) }
+            test.cluster.restart(0)
+            test.wait(60)
+            test.expect(test.running, [])
+            test.expect(test.reason(on: 0), contains: hasData ? "promote shop.data --node n0" : "reset shop.data")
+            test.run(hasData ? .promote("shop.data", node: "n0") : .reset("shop.data", node: "n0"))
+            test.expect(test.running, ["shop.db.0 on n0"])
+        }
+    }
+
+    @Test func aPrimaryFromADiskSnapshotDoesNotOverwriteANewerCopy() async throws {
+        try await DatabaseCluster.with { test in
+            let snapshot = test.cluster.hosts[0].disk
+            test.wait(10)
+            test.run(.stop("shop"))
+            test.run(.copy("shop.data", to: "n1"))
+            let copied = test.writes(on: 1)
+            test.cluster.reboot(0)
+            test.cluster.hosts[0].disk = snapshot
+            test.cluster.restart(0)
+            test.wait(30)
+            for _ in 0..<2 {
+                test.run(.copy("shop.data", to: "n1"), refusal: "that the primary may lack")
+                test.run(.copy("shop.data", to: "n2"))
+            }
+            test.expect(test.roles, ["primary", "diverged", "copy"])
+            test.run(.promote("shop.data", node: "n1"))
+            test.expect(test.writes(on: 1), copied)
+        }
+    }
+
     @Test func aDeployDoesNotSwitchToAnotherExistingVolume() async throws {
         try await DatabaseCluster.with { test in
             test.run { _ = try await $0.volumes.create("shop.leftover", on: "n0") }
