@@ -59,6 +59,8 @@ struct AppWriter {
         if rank == .reported, desired.hasSucceeded { changes.append(Tables.confirmed.put(desired, at: name)) }
         if let previous, previous.rollbackReason.isEmpty, !desired.rollbackReason.isEmpty {
             changes += AppHistory(of: name, in: context.store).mark(previous, failure: desired.rollbackReason)
+        } else if let rollout = desired.rollout, rollout.isFirstDeploy, !rollout.reason.isEmpty {
+            changes += AppHistory(of: name, in: context.store).mark(desired, failure: rollout.reason)
         }
         if try await write(changes, of: name, after: basis) != nil { logEvents(from: previous, to: desired) }
     }

@@ -52,6 +52,13 @@ struct DeployOutcomeTests {
 
             let log = try await first.sctl("logs", "web.main.0")
             #expect(log.hasPrefix("version one\n101\n") && log.contains("no newline"), "\(log)")
+
+            cluster.nodes[1].kill()
+            try await eventually("the node is down") {
+                try await first.sctl("cluster", "nodes").contains("dead") ? true : nil
+            }
+            let stranded = try await deploy("exec httpd -f -p 8080 -h /tmp")
+            #expect(stranded.status == 9 && stranded.errors.contains("no replica on a reachable node"), "\(stranded)")
         }
     }
 }

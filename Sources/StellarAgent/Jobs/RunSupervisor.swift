@@ -105,7 +105,7 @@ struct RunSupervisor {
     private mutating func finishAttempt(failure: String?) async throws {
         try await agent.clock.sleep(for: SlotRunner.logDelay)
         let now = agent.clock.unixMilliseconds
-        run.output = await agent.runner.files.lastLines(run.container, count: JobRun.outputLines, since: now)
+        run.output = await agent.runner.files.lastLines(run.container, count: SlotFailure.logLines, since: now)
         run.reason = failure ?? ""
         run.attemptStartedAt = nil
         if failure == nil || run.attempt > spec?.job?.retries ?? 0 { finish(failure == nil ? .succeeded : .failed) }

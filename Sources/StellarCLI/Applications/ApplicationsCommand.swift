@@ -14,9 +14,6 @@ extension Verb {
     ///
     /// Pass `app` if the command creates an app. If that app does not exist after a failure, the error says that
     /// nothing was created, and the exit code comes from the RPC error instead of being ``SctlExit/notRunning``.
-    ///
-    /// - Returns: The final state of the progress display.
-    @discardableResult
     func follow(
         _ mode: ProgressReporter.Mode,
         creating app: String? = nil,
@@ -24,7 +21,7 @@ extension Verb {
             @escaping @Sendable (
                 StellarClient, @escaping @Sendable (ApplicationCreateProgress) async throws -> Void
             ) async throws -> Void
-    ) async throws -> ProgressModel {
+    ) async throws {
         let reporter = ProgressReporter(console: console, mode: mode)
         do {
             try await withClient(limit: nil) { client in
@@ -33,7 +30,6 @@ extension Verb {
                 }
             }
             reporter.printWaiting()
-            return reporter.model
         } catch var error as RPCError where reporter.model.hasFailed {
             if !globals.quiet { error.message = FailureText.withoutOutput(error.message) }
             var failure = Failure(error, status: .notRunning)
@@ -41,6 +37,13 @@ extension Verb {
             guard let app, await !exists(app) else { throw failure }
             failure.notes.append("nothing was created")
             failure.status = SctlExit(error.code)
+            throw failure
+        } catch let error as RPCError where error.code == .unavailable {
+            var failure = Failure(error, endpoint: try? globals.endpoint())
+            // A failure without a code means that the connection was lost.
+            if failure.code == nil, let name = reporter.model.slots.first?.name.prefix(while: { $0 != "." }) {
+                failure.notes.append("The cluster may still finish the command. To check: sctl why \(name)")
+            }
             throw failure
         }
     }

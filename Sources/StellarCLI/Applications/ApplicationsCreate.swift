@@ -13,7 +13,7 @@ struct ApplicationsCreate: Verb {
         discussion: """
             sctl checks the file first and reports all errors at once. Progress goes to stderr. If a replica does not become \
             ready, sctl prints the reason and the last 20 lines of its output, and the exit code is \
-            \(SctlExit.notRunning.rawValue). Replicas that wait for an unreachable node are named; that is no failure.
+            \(SctlExit.notRunning.rawValue). It is the same if a URL does not work, or if a service has no replica on a reachable node.
 
               sctl deploy -f shop.yaml             deploy the app, or update it
               sctl deploy -f shop.yaml --dry-run   show what would change
@@ -52,7 +52,7 @@ struct ApplicationsCreate: Verb {
 
     private func create(_ request: ApplicationCreateRequest) async throws {
         if dry.dryRun { return try await showPlan(.with { $0.create = request }) }
-        let reported = try await follow(progress.progress, creating: request.name) { client, report in
+        try await follow(progress.progress, creating: request.name) { client, report in
             do {
                 try await client.application.create(request, progress: report)
             } catch let error as RPCError where error.code == .unimplemented {
@@ -62,11 +62,6 @@ struct ApplicationsCreate: Verb {
         }
         try await wait(waiting)
         try await reportApp(request.name)
-        // The daemon has already reported an app that has URLs.
-        let hasURL = reported.notes.contains { $0.hasPrefix("Deployed ") }
-        if progress.progress != .none, !reported.slots.isEmpty, !hasURL {
-            console.note("Deployed \(request.name)")
-        }
     }
 }
 

@@ -73,8 +73,8 @@ struct ProgressModel {
     }
 
     private static func logCommand(for event: ProgressEvent) -> String {
-        guard let id = ContainerID(event.slot) else { return "sctl jobs logs \(event.slot)" }
-        return event.message.hasPrefix("the job ") ? "sctl jobs logs \(id.app).\(id.service)" : "sctl logs \(id)"
+        // An event about a whole service comes from one of its `pre_start` steps.
+        ContainerID(event.slot) == nil ? "sctl jobs logs \(event.slot)" : "sctl logs \(event.slot)"
     }
 
     private mutating func applyDownload(_ event: ProgressEvent) -> String? {

@@ -10,10 +10,10 @@ struct Events: Verb {
         abstract: "Show what happened to apps.",
         usage: "sctl [global options] events [-f] [options] [<name> ...]",
         discussion: """
-            What people asked for, what became of each replica, and why replicas went to other nodes, from all nodes, in the \
-            order of the times. Without a name also what people changed beside apps, such as records and nodes:
+            Events record the commands that users gave, each change in a replica's state, and why a replica moved. \
+            Without a name, the list also includes changes to DNS records and nodes.
 
-              sctl events -f                    also what happens from now on
+              sctl events -f                    keep printing new events
               sctl events --since 1h shop.web   one service, the last hour
             """
     )

@@ -10,14 +10,14 @@ struct Logs: Verb {
         abstract: "Show the logs of an app, a service or a replica.",
         usage: "sctl [global options] logs [-f] [-n <lines>] [options] <name> ...",
         discussion: """
-            The lines of all replicas, on all nodes, in the order of their times:
+            Merges the output of the replicas on all nodes, oldest line first.
 
-              sctl logs -f shop                 all of the app, also what is printed from now on
+              sctl logs -f shop                 the whole app, and keep printing new lines
               sctl logs -n 100 shop.web         the last lines of each replica of a service
               sctl logs --since 10m shop.web.0  one replica, the last ten minutes
 
             A replica's log includes its earlier containers. The log of a removed replica is kept for 7 days; name the \
-            replica to see it.
+            replica to see it. For a job or a failed pre_start step, this shows the latest run; for others, use sctl jobs logs.
             """
     )
 

@@ -112,13 +112,22 @@ extension AppDecoder {
         for (service, place) in services {
             for (name, condition) in service.dependsOn.sorted(by: { $0.key < $1.key }) {
                 guard let problem = app.problem(with: service.name, dependingOn: name, condition) else { continue }
-                reader.report(place.path + ".depends_on", at: place.node.offset, problem)
+                reportDependency(of: place, problem)
             }
         }
         guard let cycle = app.dependencyCycle, let place = services.first(where: { $0.service.name == cycle[0] })?.place
         else { return }
         let message = "has a cycle: \(cycle.joined(separator: " → ")); remove one of these dependencies"
-        reader.report(place.path + ".depends_on", at: place.node.offset, message)
+        reportDependency(of: place, message)
+    }
+
+    private mutating func reportDependency(of service: DocumentReader.Place, _ message: String) {
+        var offset = service.node.offset
+        if case .object(let members) = service.node.value, let field = members.first(where: { $0.name == "depends_on" })
+        {
+            offset = field.offset
+        }
+        reader.report(service.path + ".depends_on", at: offset, message)
     }
 
     private mutating func report(_ field: String, of fields: DocumentReader.Fields, _ message: String) {

@@ -193,30 +193,27 @@ struct ApplicationService: Sendable {
         }
         // Warn about problems that may keep clients from reaching the replicas, although the command succeeded.
         var warnings = warnsOfProblems ? await problems().map { "\(node): \($0)" } : []
-        var reports: [URLReport] = []
-        if let app {
+        var outcome = DeployOutcome()
+        if let app, let desired = apps.context.cache.current.apps[app] {
             let after = ProxyRoutes(apps.context.cache.current.apps.values)
-            warnings += await proxy.warnings(afterDeploying: app, from: ProxyRoutes(before), to: after)
-            if let desired = apps.context.cache.current.apps[app] {
-                reports = await urlCheck.reports(for: desired)
-                warnings += reports.flatMap(\.warnings).reduce(into: []) { if !$0.contains($1) { $0.append($1) } }
-            }
+            let proxies = await proxy.check(afterDeploying: app, from: ProxyRoutes(before), to: after)
+            warnings += proxies.warnings
+            outcome = DeployOutcome(of: desired, nodes: await apps.context.nodes(), isProxyDown: proxies.isDown)
+            if outcome.failure == nil { outcome.add(await urlCheck.reports(for: desired)) }
         }
-        for line in reports.filter({ $0.failure == nil }).map(\.summary) + warnings.map({ "warning: \($0)" }) {
+        for line in outcome.summary + (warnings + outcome.warnings).map({ "warning: \($0)" }) {
             var message = ApplicationCreateProgress()
             message.node = node
             message.message = line
             try await writer.send(message)
         }
-        guard let app, let broken = reports.first(where: { $0.failure != nil }), let reason = broken.failure else {
-            return
-        }
+        guard let failure = outcome.failure else { return }
         try await writer.send(
             .with { message in
-                message.slot = broken.service
+                message.slot = failure.service
                 message.state = SlotState.failed.rawValue
             }
         )
-        throw AppError(.aborted, "\(reason). The new version stays in place; to go back: sctl rollback \(app)")
+        throw AppError(.aborted, failure.reason)
     }
 }

@@ -63,11 +63,16 @@ struct ProxyService: Sendable {
     /// - Parameters:
     ///   - old: the routes of all apps before the deploy.
     ///   - new: the routes after it.
-    /// - Returns: a line for each problem, starting with the nodes that have it.
-    func warnings(afterDeploying app: String, from old: ProxyRoutes, to new: ProxyRoutes) async -> [String] {
+    /// - Returns: a warning for each problem, starting with the nodes that have it; and whether the app needs the proxy but
+    ///   no node is running it.
+    func check(
+        afterDeploying app: String,
+        from old: ProxyRoutes,
+        to new: ProxyRoutes
+    ) async -> (warnings: [String], isDown: Bool) {
         let isServed = new.apps.contains(app)
         let reloads = !old.routes.isEmpty && !new.routes.isEmpty && !old.hasSameSettings(as: new)
-        guard isServed || reloads else { return [] }
+        guard isServed || reloads else { return ([], false) }
         let members = await cluster.nodes().filter { !$0.address.isEmpty }
         async let remote = cluster.clients.call(members.filter(\.isReachable), limit: Self.applyLimit + .seconds(1)) {
             try await $0.proxy.status(app: app)
@@ -91,7 +96,8 @@ struct ProxyService: Sendable {
                 nodes["\(text); caddy 2.7 and later keep them open", default: []].append(node)
             }
         }
-        return nodes.map { "\($0.value.sorted().joined(separator: ", ")): \($0.key)" }.sorted()
+        let warnings = nodes.map { "\($0.value.sorted().joined(separator: ", ")): \($0.key)" }.sorted()
+        return (warnings, isServed && !statuses.isEmpty && statuses.values.allSatisfy { $0.proxyState == .failed })
     }
 
     private func sendLogs(_ request: ProxyLogsRequest, to writer: RPCResponseWriter<ProxyLogsResponse>) async throws {

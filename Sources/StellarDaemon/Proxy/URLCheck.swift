@@ -9,8 +9,9 @@ import StellarSystem
 struct URLCheck: Sendable {
     /// Further URLs are listed but not checked.
     private static let maximumChecks = 16
-    /// The timeout of a request and of a DNS lookup.
-    private static let timeout = Duration.seconds(3)
+    /// Generous, because many apps are slow to answer their first request.
+    static let responseTimeout = Duration.seconds(30)
+    private static let lookupTimeout = Duration.seconds(3)
     /// The proxy learns of a new replica shortly after the replica is ready, so its errors are retried for this long.
     private static let retryPeriod = Duration.seconds(5)
     private static let retryInterval = Duration.milliseconds(50)
@@ -68,7 +69,7 @@ struct URLCheck: Sendable {
         // The connection stays on this host, and the certificate may come from a CA that only the app's clients trust.
         var request = HTTPRequest(.get, url, tls: TLSSettings(skipVerify: true))
         request.destination = "127.0.0.1:\(port(isSecure: isSecure))"
-        request.timeouts.total = Self.timeout
+        request.timeouts.total = Self.responseTimeout
         let end = cluster.clock.now + Self.retryPeriod
         while true {
             let response: URLReport.Response
@@ -79,6 +80,8 @@ struct URLCheck: Sendable {
                 }
                 let type = error.dropFirst(CaddyPages.statusPrefix.count).prefix(40)
                 response = .proxyError(status: head.status, type: String(type))
+            } catch let error as HTTPFailure where error.kind == .timeout {
+                return .timedOut
             } catch {
                 response = .failed("\(error)")
             }
@@ -108,7 +111,7 @@ struct URLCheck: Sendable {
         defer { thread.shutdownGracefully { _ in } }
         thread.submit { _ in continuation.yield(Self.addresses(of: host)) }
         async let _: Void = {
-            try? await cluster.clock.sleep(for: Self.timeout)
+            try? await cluster.clock.sleep(for: Self.lookupTimeout)
             continuation.finish()
         }()
         return await results.first { _ in true } ?? []

@@ -6,6 +6,8 @@ struct URLReport: Sendable, Hashable {
         case status(Int)
         /// The proxy answered instead of the app, with this error type from RFC 9209.
         case proxyError(status: Int, type: String)
+        /// The app accepted the request, but did not answer within ``URLCheck/responseTimeout``.
+        case timedOut
         case failed(String)
     }
 
@@ -38,6 +40,8 @@ struct URLReport: Sendable, Hashable {
             "\(url) answers with status \(status). Check the app's log: sctl logs \(service)"
         case .proxyError(let status, let type):
             "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). See: sctl why \(service)"
+        case .timedOut:
+            "\(url) does not answer within \(GoDuration.format(URLCheck.responseTimeout)). Check the app's log: sctl logs \(service)"
         case .status, .failed, nil: nil
         }
     }

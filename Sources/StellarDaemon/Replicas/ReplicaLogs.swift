@@ -92,12 +92,20 @@ struct ReplicaLogs: Sendable {
         guard content == .output else {
             return [ReplicaLog(events: files.events, about: selections, on: cluster.own.id, span)]
         }
+        let runs = Set(selections.flatMap(latestRuns).map(\.container.description))
         return try files.logs().filter { id, log in
-            ContainerID(id).map { id in selections.contains { isWanted(id, log, by: $0) } } ?? false
+            runs.contains(id)
+                || ContainerID(id).map { id in selections.contains { isWanted(id, log, by: $0) } } ?? false
         }.sorted { $0.key < $1.key }.map { ReplicaLog($0.key, on: cluster.own.id, at: $0.value.path, span) }
     }
 
-    /// Replicas that are gone are shown where people name them, or where nothing else is left.
+    /// The latest run of each selected job, and of each selected service whose `pre_start` step has not succeeded.
+    private func latestRuns(_ selection: Selection) -> [JobRun] {
+        Dictionary(grouping: cache.store.jobRuns(of: selection.app), by: \.replica.service).compactMap(\.value.last)
+            .filter { selection.contains($0.replica) && ($0.trigger != .preStart || $0.state != .succeeded) }
+    }
+
+    /// The log of a removed replica is shown only if the user names that replica, or if no selected replica is left.
     private func isWanted(_ id: ContainerID, _ log: HostFiles.Log, by selection: Selection) -> Bool {
         guard selection.contains(id) else { return false }
         guard log.isEnded, selection.replica == nil, let desired = cache.current.apps[selection.app] else {

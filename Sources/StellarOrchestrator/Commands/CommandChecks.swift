@@ -61,7 +61,11 @@ struct CommandChecks {
                 "the endpoints of \(place) differ in their config; give them the same, or different paths"
             )
         }
-        for service in app.services { _ = try TimeZoneRules.named(service.job?.timeZone) }
+        for service in app.services {
+            do { _ = try TimeZoneRules.named(service.job?.timeZone) } catch {
+                throw AppError(.failedPrecondition, "\(app.name).\(service.name): \(Cause(of: error).message)")
+            }
+        }
         try await context.environment.checkProxySettings(of: app)
         let others = context.cache.current.apps.values
         if let objection = PortTable.objection(to: app, among: others, front: context.environment.proxyPorts) {

@@ -14,15 +14,18 @@ struct ReadinessWait: Sendable {
 
     /// Call this right after the nodes have started the replicas `ids`, so that their statuses are current.
     ///
-    /// Replicas that have no check, or that wait for an unreachable node, are left out.
+    /// Replicas that have neither a check nor a `min_healthy_time`, or that wait for an unreachable node, are left out.
     init(for ids: some Sequence<ContainerID>, of desired: DesiredApp, context: OrchestratorContext) {
         app = desired.app.name
         self.context = context
         self.ids = Self.replicas(ids.sorted(), of: desired, in: context.store).filter { replica in
             guard let status = replica.status, status.specification == replica.specification else { return false }
+            let minimum = replica.service.update.minHealthyTime ?? .zero
+            let age = Duration.seconds(context.clock.unixSeconds) - .seconds(status.startedAt)
+            let hasCrashed = status.state == .known(.restarting) || status.state == .known(.failed)
+            if minimum > .zero, age < minimum || hasCrashed { return true }
             if let health = status.health { return health != .known(.healthy) }
             // A replica that has already crashed again reports no health.
-            let hasCrashed = status.state == .known(.restarting) || status.state == .known(.failed)
             return hasCrashed && replica.service.effectiveCheck(imageCheck: nil) != nil
         }.map(\.id)
     }
@@ -60,7 +63,8 @@ struct ReadinessWait: Sendable {
                     if shown.updateValue(event, forKey: replica.id) != event { progress(event) }
                 }
                 guard !pending.isEmpty else { return nil }
-                alarm.set(context.clock.now + Self.period)
+                let nextCheck = context.clock.now + Self.period
+                alarm.set(min(gate.nextReady ?? nextCheck, nextCheck))
                 await alarm.wait()
             }
         }
@@ -99,8 +103,8 @@ struct ReadinessWait: Sendable {
             }
             let hash = hashes[service] ?? SpecificationHash(of: service)
             hashes[service] = hash
-            // Only rollouts wait for a minimum time, or continue after a failure.
-            service.update.minHealthyTime = .zero
+            // Only rollouts have a default `min_healthy_time`, or continue after a failure.
+            service.update.minHealthyTime = service.update.minHealthyTime ?? .zero
             service.update.onFailure = .pause
             let status = store.status(of: id, on: node)
             return RolloutGate.Replica(id: id, node: node, service: service, specification: hash, status: status)

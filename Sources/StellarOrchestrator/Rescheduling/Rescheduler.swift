@@ -235,12 +235,11 @@ actor Rescheduler {
 }
 
 extension ReplicaStatus {
-    /// Whether the replica is healthy or has finished its job. If it has no health check, it must run for `min_healthy_time`.
+    /// Whether the replica is ready in the same sense as in a rolling update.
     ///
     /// - Parameter age: how long the replica's current process has been running.
     fileprivate func isReady(after age: Duration, _ service: Service) -> Bool {
         guard state == .known(.running) else { return state == .known(.stopped) && isOver == true }
-        let minimumAge = service.update.minHealthyTime ?? UpdatePolicy.defaultMinHealthyTime
-        return health.map { $0 == .known(.healthy) } ?? (age >= minimumAge)
+        return health ?? .known(.healthy) == .known(.healthy) && age >= minimumAge(for: service)
     }
 }

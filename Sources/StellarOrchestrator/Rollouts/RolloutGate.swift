@@ -92,12 +92,7 @@ struct RolloutGate: Sendable {
         guard status.health == nil || status.health == .known(.healthy) else {
             return status.healthReason ?? "its check has not passed yet"
         }
-        return "it must run for \(GoDuration.format(minimumAge(of: replica)))"
-    }
-
-    private func minimumAge(of replica: Replica) -> Duration {
-        replica.service.update.minHealthyTime
-            ?? (replica.status?.health == nil ? UpdatePolicy.defaultMinHealthyTime : .zero)
+        return "it must run for \(GoDuration.format(status.minimumAge(for: replica.service)))"
     }
 
     private mutating func state(of replica: Replica, now: Instant) -> State {
@@ -117,10 +112,17 @@ struct RolloutGate: Sendable {
         case .known(.unhealthy): return .failed("it is unhealthy: \(status.healthReason ?? "")")
         case .known(.starting), .unknown: return .pending
         case .known(.healthy), nil:
-            let ready = (runs[replica.id]?.since ?? now) + minimumAge(of: replica)
+            let ready = (runs[replica.id]?.since ?? now) + status.minimumAge(for: replica.service)
             if ready <= now { return .ready }
             nextReady = min(nextReady ?? ready, ready)
             return .pending
         }
+    }
+}
+
+extension ReplicaStatus {
+    /// How long the process must run before the replica is ready. By default, a replica that has a check need not wait.
+    func minimumAge(for service: Service) -> Duration {
+        service.update.minHealthyTime ?? (health == nil ? UpdatePolicy.defaultMinHealthyTime : .zero)
     }
 }

@@ -13,8 +13,6 @@ package struct JobRun: StoredValue {
 
     /// The number of finished runs that are kept for each service.
     package static let historyLimit = 20
-    /// The number of lines in ``output``.
-    package static let outputLines = 20
 
     /// The replica whose node and volumes the run uses. For a job, this is its only replica.
     package var replica: ContainerID

@@ -86,6 +86,7 @@ struct ShopTests {
         #expect(printed.contains(#"relation "customers" does not exist"#))
         #expect(printed.contains("Full log: sctl jobs logs shop.api\n"))
         #expect(try await lab.cluster.nodes[0].sctl("jobs", "logs", "shop.api").contains("Applying 003-broken.sql"))
+        #expect(try await lab.cluster.nodes[0].sctl("logs", "shop").contains("Applying 003-broken.sql"))
         try await lab.expectServing(web: "2", api: "2", "after a failed migration")
         #expect(try lab.responses().filter { $0.web == "broken" || $0.api == "broken" }.isEmpty)
         // The rollback did not run the migration of version 2 again.
@@ -123,7 +124,8 @@ struct ShopTests {
         }
         #expect(Self.error(in: printed).contains("seed"))
         #expect(printed.contains("Seeded version 2"))
-        #expect(printed.contains("Full log: sctl jobs logs shop.seed\n"))
+        #expect(printed.contains("Full log: sctl logs shop.seed.0\n"))
+        #expect(try await lab.cluster.nodes[0].sctl("logs", "shop.seed.0").contains("Seeded version 2"))
         try await lab.expectServing(web: "3", api: "2", "after a failed job")
         #expect(try lab.responses().filter { $0.api == "3" }.isEmpty)
 

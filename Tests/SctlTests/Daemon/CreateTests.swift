@@ -27,6 +27,7 @@ struct CreateTests {
                     for state in ["pulling", "creating", "running"] {
                         try await writer.send(Self.progress { $0.state = state })
                     }
+                    try await writer.send(.with { $0.message = "Deployed example" })
                 }
             ]
         } _: { address, daemon in
@@ -105,6 +106,7 @@ struct CreateTests {
             [
                 daemon.streaming(StellarMethods.Application.createStream, ApplicationCreateRequest.self) { writer in
                     try await writer.send(Self.progress { $0.state = "running" })
+                    try await writer.send(.with { $0.message = "Deployed example" })
                 }
             ]
         } _: { address, _ in

@@ -2,6 +2,7 @@ import StellarAgent
 import StellarCore
 import StellarSimulation
 import StellarState
+import Synchronization
 import Testing
 
 @testable import StellarOrchestrator
@@ -71,6 +72,10 @@ struct DeployOrderTests {
             test.deploy(broken, refusal: "exited with status 1")
             test.wait(60)
             test.expect(test.programs, ["db 1", "worker 1"])
+            test.run { apps in
+                let failure = AppHistory(of: "shop", in: apps.context.store).revisions.first?.failure
+                #expect(failure?.contains("exited with status 1") == true)
+            }
             test.deploy(broken, refusal: "exited with status 1")
             test.run(.scale("shop.web", replicas: 3), refusal: "is paused")
             test.run(.rollout("shop", .undo), refusal: "no earlier version")
@@ -117,6 +122,32 @@ struct DeployOrderTests {
         try await DatabaseCluster.with(Self.shop(1)) { test in
             test.run(.scale("shop.web", replicas: 0))
             test.run(.deploy(second, keepingScaleOf: ["web"]), refusal: "its pre_start steps cannot run")
+        }
+    }
+
+    @Test(arguments: [false, true]) func aFirstDeployWaitsForMinHealthyTime(hasCheck: Bool) async throws {
+        let app = DatabaseCluster.shop { service in
+            service.volumes = []
+            service.process.args = ["db", "exit", "1", "after", "8"]
+            service.update.minHealthyTime = .seconds(10)
+            if hasCheck { service.healthCheck = HealthCheck(probe: .exec(command: ["true"])) }
+        }
+        try await DatabaseCluster.with { test in
+            test.deploy(app.renamed("other"), refusal: "status 1")
+        }
+    }
+
+    /// The deploy's own node is paused while another node sees the failure and rolls back. `sctl` chooses its exit code by
+    /// whether it got a failure event.
+    @Test func aFailureThatAnotherNodeSawIsReported() async throws {
+        let broken = try Self.shop(2, migrationExits: 3)
+        try await DatabaseCluster.with(Self.shop(1)) { test in
+            let states = Mutex<[SlotState]>([])
+            test.cluster.after(3_000_000_000) { test.cluster.pause(2, for: .seconds(60)) }
+            test.run(refusal: "rolled back") { apps in
+                try await apps.create(broken) { event in states.withLock { $0.append(event.state) } }
+            }
+            test.expect(states.withLock { $0.contains(.failed) }, true)
         }
     }
 

@@ -1,0 +1,49 @@
+import StellarCore
+import StellarState
+
+/// The last check of a deploy or rollback whose replicas are ready: can clients use the app?
+struct DeployOutcome {
+    /// Why the command must fail; `service` has the form `app.service`.
+    private(set) var failure: (service: String, reason: String)?
+    /// The lines that tell the user what was deployed.
+    private(set) var summary: [String] = []
+    private(set) var warnings: [String] = []
+    private var app = ""
+
+    /// The outcome of a command that deploys nothing.
+    init() {}
+
+    /// - Parameter isProxyDown: whether the app needs the proxy, but no node is running it.
+    init(of desired: DesiredApp, nodes: [NodeView], isProxyDown: Bool) {
+        app = desired.app.name
+        let available = nodes.availableIDs
+        for service in desired.app.services where service.job == nil && failure == nil {
+            let name = "\(app).\(service.name)"
+            let homes = desired.assignment.entries.filter { $0.slot.service == service.name }.map(\.node)
+            guard let home = homes.min() else { continue }
+            if available.isDisjoint(with: homes) {
+                let standing = (nodes.first { $0.id == home } ?? .unknown(home)).standing
+                failure = (
+                    name,
+                    "\(name) has no replica on a reachable node: \(standing). "
+                        + "The deploy is saved, and that node applies it when it is back. See: sctl why \(name)"
+                )
+            } else if isProxyDown, ProxyRoutes([desired]).routes.values.contains(where: { $0.services.contains(name) })
+            {
+                failure = (
+                    name,
+                    "\(name) is running, but its URLs do not work, because no node is running the proxy. "
+                        + "They work as soon as the proxy starts. See: sctl proxy status"
+                )
+            }
+        }
+    }
+
+    /// Adds the results of requesting the app's URLs.
+    mutating func add(_ reports: [URLReport]) {
+        summary = reports.isEmpty ? ["Deployed \(app)"] : reports.filter { $0.failure == nil }.map(\.summary)
+        for warning in reports.flatMap(\.warnings) where !warnings.contains(warning) { warnings.append(warning) }
+        guard let broken = reports.first(where: { $0.failure != nil }), let reason = broken.failure else { return }
+        failure = (broken.service, "\(reason). The new version stays in place; to go back: sctl rollback \(app)")
+    }
+}
