@@ -83,6 +83,7 @@ let package = Package(
         .library(name: "StellarStore", targets: ["StellarStore"]),
         .library(name: "StellarLogs", targets: ["StellarLogs"]),
         .library(name: "StellarYAML", targets: ["StellarYAML"]),
+        .library(name: "StellarCompose", targets: ["StellarCompose"]),
     ],
     dependencies: dependencies,
     targets: [
@@ -104,8 +105,8 @@ let package = Package(
         library(
             "StellarCLI",
             [
-                "StellarAPI", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", "StellarYAML",
-                argumentParser, logging, protobuf,
+                "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
+                "StellarYAML", argumentParser, logging, protobuf,
             ] + nio
         ),
 
@@ -172,6 +173,8 @@ let package = Package(
         // What containers print. Its program runs for each container, so it needs nothing else.
         library("StellarLogs"),
         library("StellarSystem", ["CStellarLinux", subprocess]),
+        // Translates compose files into app files. Only the client uses it.
+        library("StellarCompose", ["StellarCore", "StellarYAML"]),
         library("StellarYAML", ["CYAML", "StellarCore"]),
         library("StellarCore"),
         library("StellarPlatform"),
@@ -206,6 +209,7 @@ let package = Package(
                 + [.product(name: "NIOEmbedded", package: "swift-nio")] + nio,
             exclude: ["Interop/client.py", "Interop/server.py"]
         ),
+        tests("StellarComposeTests", ["StellarCompose", "StellarCore", "StellarTestKit", "StellarYAML"]),
         tests("StellarAPITests", ["StellarAPI", protobuf]),
         tests(
             "StellarRuntimeTests",
@@ -250,8 +254,8 @@ let package = Package(
         tests(
             "SctlTests",
             [
-                "sctl", "StellarAPI", "StellarCLI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarTestKit",
-                "StellarYAML", argumentParser, protobuf,
+                "sctl", "StellarAPI", "StellarCLI", "StellarCompose", "StellarCore", "StellarRPC", "StellarRPCProtobuf",
+                "StellarTestKit", "StellarYAML", argumentParser, protobuf,
             ]
         ),
         // The programs too, so that what the tests start is what was built with them.

@@ -1,0 +1,83 @@
+package import StellarCore
+
+/// A compose project after loading: its files are interpolated and merged, and short syntaxes are expanded.
+///
+/// See the Compose Specification, https://compose-spec.io.
+package struct ComposeProject: Sendable {
+    /// The project name, normalized as Compose does it. It may contain underscores.
+    package var name: String
+    /// The absolute path of the project directory.
+    package var directory: String
+    /// The merged document, in the shape of `docker compose config --format json`. Its offsets point into ``sources``.
+    ///
+    /// Unlike in that output, unknown keys and extensions are kept, `$` is not escaped, no default network is added, and
+    /// relative paths stay relative to ``directory`` and start with `./` or `../`. Booleans and numbers may be strings.
+    package var root: JSONNode
+    package var sources = SourceMap()
+    /// Errors and warnings from loading. A value that has an error is left out of ``root``.
+    package var diagnostics: [Diagnostic] = []
+}
+
+/// A message about a place in a compose file.
+package struct Diagnostic: Error, Sendable, Hashable {
+    package enum Severity: Sendable, Hashable {
+        /// The project cannot be deployed.
+        case error
+        /// The project behaves differently than under Docker, and the user may need to act.
+        case warning
+        /// A key has no effect in a cluster, and needs no action. The message is just the key's name.
+        case ignored
+    }
+
+    package var severity: Severity
+    /// The path of the key, such as `services.web.ports`; empty for the whole file.
+    package var path: String
+    /// An offset in a ``SourceMap``; nil if the message is not about one place.
+    package var offset: Int?
+    package var message: String
+
+    package init(_ severity: Severity, _ path: String, at offset: Int?, _ message: String) {
+        self.severity = severity
+        self.path = path
+        self.offset = offset
+        self.message = message
+    }
+}
+
+/// The files of a project, laid end to end, so that a single offset identifies a file, a line and a column.
+package struct SourceMap: Sendable {
+    private var files: [(name: String, start: Int, bytes: [UInt8])] = []
+
+    package init() {}
+
+    /// Adds a file, and returns the offset of its first byte.
+    package mutating func add(_ name: String, _ bytes: [UInt8]) -> Int {
+        let start = files.last.map { $0.start + $0.bytes.count + 1 } ?? 0
+        files.append((name, start, bytes))
+        return start
+    }
+
+    /// The position of an offset, as `file:line:column`. Lines and columns count from 1.
+    package func position(of offset: Int) -> String {
+        guard let file = files.last(where: { $0.start <= offset }) else { return "" }
+        let before = file.bytes.prefix(offset - file.start)
+        let lineStart = before.lastIndex(of: UInt8(ascii: "\n")).map { $0 + 1 } ?? 0
+        let line = before.count { $0 == UInt8(ascii: "\n") } + 1
+        let column = before[lineStart...].count { $0 & 0xC0 != 0x80 } + 1
+        return "\(file.name):\(line):\(column)"
+    }
+}
+
+/// The file system, as the loader and the translator see it. All paths are absolute.
+package protocol ProjectFiles: Sendable {
+    /// The kind of file at `path`, following symbolic links; nil if nothing is there.
+    func kind(of path: String) -> ProjectFileKind?
+    /// Reads a file. Throws an error whose description says why it is unreadable, or that it has more than `limit` bytes.
+    func read(_ path: String, limit: Int) throws -> [UInt8]
+}
+
+package enum ProjectFileKind: Sendable {
+    case file, emptyDirectory, directory
+    /// A socket, device or pipe.
+    case other
+}
