@@ -17,9 +17,7 @@ extension StellarClient {
         }
 
         /// A host asks to become a node, and waits until it is admitted. Everyone may call it.
-        public func join<Result: Sendable>(
-            _ body: (RPCTypedCall<AccessJoinRequest, AccessJoinResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func join<Result: Sendable>(_ body: (RPCTypedCall<AccessJoinRequest, AccessJoinResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Access.join, body)
         }
 
@@ -127,58 +125,37 @@ extension StellarClient {
         }
 
         /// Create, with progress.
-        public func createStream(
-            _ request: ApplicationCreateRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func createStream(_ request: ApplicationCreateRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.createStream, request, body)
         }
 
         /// Delete, with progress.
-        public func deleteStream(
-            _ request: ApplicationDeleteRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func deleteStream(_ request: ApplicationDeleteRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.deleteStream, request, body)
         }
 
         /// Restart, with progress.
-        public func restartStream(
-            _ request: ApplicationRestartRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func restartStream(_ request: ApplicationRestartRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.restartStream, request, body)
         }
 
         /// Sets the number of replicas of one service.
-        public func scaleStream(
-            _ request: ApplicationScaleRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func scaleStream(_ request: ApplicationScaleRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.scaleStream, request, body)
         }
 
         /// Scales services to 0, and remembers their number of replicas.
-        public func stopStream(
-            _ request: ApplicationStopRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func stopStream(_ request: ApplicationStopRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.stopStream, request, body)
         }
 
         /// Starts stopped services with their previous number of replicas.
-        public func startStream(
-            _ request: ApplicationStartRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func startStream(_ request: ApplicationStartRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.startStream, request, body)
         }
 
         /// Pauses, resumes or undoes an app's rollout.
-        public func rolloutStream(
-            _ request: ApplicationRolloutRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func rolloutStream(_ request: ApplicationRolloutRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.rolloutStream, request, body)
         }
 
@@ -188,10 +165,7 @@ extension StellarClient {
         }
 
         /// Rolls an app back to a version in its history.
-        public func rollbackStream(
-            _ request: ApplicationRollbackRequest,
-            _ body: (ApplicationCreateProgress) async throws -> Void
-        ) async throws {
+        public func rollbackStream(_ request: ApplicationRollbackRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.rollbackStream, request, body)
         }
 
@@ -269,8 +243,7 @@ extension StellarClient {
         }
 
         /// Estimated round trips between all nodes.
-        public func roundTrips(_ request: ClusterRoundTripsRequest = .init()) async throws -> ClusterRoundTripsResponse
-        {
+        public func roundTrips(_ request: ClusterRoundTripsRequest = .init()) async throws -> ClusterRoundTripsResponse {
             try await client.call(StellarMethods.Cluster.roundTrips, request)
         }
 
@@ -285,15 +258,12 @@ extension StellarClient {
         }
 
         /// The writes that any node keeps aside, and what is to become of them.
-        public func quarantine(_ request: ClusterQuarantineRequest = .init()) async throws -> ClusterQuarantineResponse
-        {
+        public func quarantine(_ request: ClusterQuarantineRequest = .init()) async throws -> ClusterQuarantineResponse {
             try await client.call(StellarMethods.Cluster.quarantine, request)
         }
 
         /// Calls `ChangeQuarantine`.
-        public func changeQuarantine(
-            _ request: ClusterChangeQuarantineRequest
-        ) async throws -> ClusterChangeQuarantineResponse {
+        public func changeQuarantine(_ request: ClusterChangeQuarantineRequest) async throws -> ClusterChangeQuarantineResponse {
             try await client.call(StellarMethods.Cluster.changeQuarantine, request)
         }
 
@@ -361,10 +331,7 @@ extension StellarClient {
         }
 
         /// Calls `Sync`.
-        public func sync(
-            _ request: DatastoreSyncRequest = .init(),
-            _ body: (DatastoreSyncOperation) async throws -> Void
-        ) async throws {
+        public func sync(_ request: DatastoreSyncRequest = .init(), _ body: (DatastoreSyncOperation) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Datastore.sync, request, body)
         }
 
@@ -392,10 +359,7 @@ extension StellarClient {
         }
 
         /// Streams the messages that are published from now on.
-        public func subscribe(
-            _ request: EventsSubscribeRequest,
-            _ body: (EventsMessage) async throws -> Void
-        ) async throws {
+        public func subscribe(_ request: EventsSubscribeRequest, _ body: (EventsMessage) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Events.subscribe, request, body)
         }
 
@@ -497,9 +461,7 @@ extension StellarClient {
         }
 
         /// Calls `AllocateSubnet`.
-        public func allocateSubnet(
-            _ request: NetworkAllocateSubnetRequest
-        ) async throws -> NetworkAllocateSubnetResponse {
+        public func allocateSubnet(_ request: NetworkAllocateSubnetRequest) async throws -> NetworkAllocateSubnetResponse {
             try await client.call(StellarMethods.Network.allocateSubnet, request)
         }
 
@@ -612,10 +574,7 @@ extension StellarClient {
         }
 
         /// Calls `PullImage`.
-        public func pullImage(
-            _ request: RuntimePullImageRequest,
-            _ body: (RuntimePullProgress) async throws -> Void
-        ) async throws {
+        public func pullImage(_ request: RuntimePullImageRequest, _ body: (RuntimePullProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Node.pullImage, request, body)
         }
 
@@ -643,8 +602,7 @@ extension StellarClient {
         }
 
         /// Pulls images. Changes nothing else.
-        package func prepare(_ request: PeerAppPrepareRequest, _ body: (PeerAppEvent) async throws -> Void) async throws
-        {
+        package func prepare(_ request: PeerAppPrepareRequest, _ body: (PeerAppEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerApps.prepare, request, body)
         }
 
@@ -654,8 +612,7 @@ extension StellarClient {
         }
 
         /// Stops and starts slots of this node.
-        package func restart(_ request: PeerAppRestartRequest, _ body: (PeerAppEvent) async throws -> Void) async throws
-        {
+        package func restart(_ request: PeerAppRestartRequest, _ body: (PeerAppEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerApps.restart, request, body)
         }
     }
@@ -703,8 +660,7 @@ extension StellarClient {
         }
 
         /// How far the called node's copy of the replicated store is.
-        package func storeStatus(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeStoreStatusResponse
-        {
+        package func storeStatus(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeStoreStatusResponse {
             try await client.call(StellarMethods.PeerNode.storeStatus, request)
         }
 
@@ -734,9 +690,7 @@ extension StellarClient {
         }
 
         /// The hosts that asked the called node to be admitted.
-        package func waitingHosts(
-            _ request: Google_Protobuf_Empty = .init()
-        ) async throws -> PeerNodeWaitingHostsResponse {
+        package func waitingHosts(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeWaitingHostsResponse {
             try await client.call(StellarMethods.PeerNode.waitingHosts, request)
         }
 
@@ -789,9 +743,7 @@ extension StellarClient {
         let client: StellarClient
 
         /// Each side sends what the other lacks. What the frames hold is the business of the store's machine.
-        package func exchange<Result: Sendable>(
-            _ body: (RPCTypedCall<PeerExchangeFrame, PeerExchangeFrame>) async throws -> Result
-        ) async throws -> Result {
+        package func exchange<Result: Sendable>(_ body: (RPCTypedCall<PeerExchangeFrame, PeerExchangeFrame>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.PeerStore.exchange, body)
         }
 
@@ -809,8 +761,7 @@ extension StellarClient {
         let client: StellarClient
 
         /// Changes, copies or moves the called node's volumes. This can take hours. The last message is the outcome.
-        package func perform(_ request: PeerVolumeRequest, _ body: (PeerVolumeEvent) async throws -> Void) async throws
-        {
+        package func perform(_ request: PeerVolumeRequest, _ body: (PeerVolumeEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerVolumes.perform, request, body)
         }
 
@@ -820,9 +771,7 @@ extension StellarClient {
         }
 
         /// Runs one step of an incoming transfer. The streams are the standard input and output of rsync.
-        package func receive<Result: Sendable>(
-            _ body: (RPCTypedCall<PeerVolumeReceiveRequest, PeerVolumeReceiveResponse>) async throws -> Result
-        ) async throws -> Result {
+        package func receive<Result: Sendable>(_ body: (RPCTypedCall<PeerVolumeReceiveRequest, PeerVolumeReceiveResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.PeerVolumes.receive, body)
         }
     }
@@ -860,9 +809,7 @@ extension StellarClient {
         }
 
         /// The certificates of hosts with HTTPS.
-        public func certificates(
-            _ request: ProxyCertificatesRequest = .init()
-        ) async throws -> ProxyCertificatesResponse {
+        public func certificates(_ request: ProxyCertificatesRequest = .init()) async throws -> ProxyCertificatesResponse {
             try await client.call(StellarMethods.Proxy.certificates, request)
         }
 
@@ -885,30 +832,22 @@ extension StellarClient {
         let client: StellarClient
 
         /// Calls `Logs`.
-        public func logs(_ request: ReplicaLogsRequest, _ body: (ReplicaLogsResponse) async throws -> Void) async throws
-        {
+        public func logs(_ request: ReplicaLogsRequest, _ body: (ReplicaLogsResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Replicas.logs, request, body)
         }
 
         /// What nodes did about replicas, and what became of them, in the form of logs. Without names it is about all apps.
-        public func events(
-            _ request: ReplicaLogsRequest,
-            _ body: (ReplicaLogsResponse) async throws -> Void
-        ) async throws {
+        public func events(_ request: ReplicaLogsRequest, _ body: (ReplicaLogsResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Replicas.events, request, body)
         }
 
         /// Runs a command in a replica. The first request is its start.
-        public func exec<Result: Sendable>(
-            _ body: (RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func exec<Result: Sendable>(_ body: (RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Replicas.exec, body)
         }
 
         /// Connects to a port of a replica. The first request says which.
-        public func forward<Result: Sendable>(
-            _ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func forward<Result: Sendable>(_ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Replicas.forward, body)
         }
 
@@ -984,17 +923,12 @@ extension StellarClient {
         }
 
         /// Reads a volume as a tar archive.
-        public func backup(
-            _ request: VolumeBackupRequest,
-            _ body: (VolumeBackupResponse) async throws -> Void
-        ) async throws {
+        public func backup(_ request: VolumeBackupRequest, _ body: (VolumeBackupResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Volumes.backup, request, body)
         }
 
         /// Replaces the data of an existing volume with a tar archive, which may be compressed with gzip or zstd.
-        public func restore<Result: Sendable>(
-            _ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Result
-        ) async throws -> Result {
+        public func restore<Result: Sendable>(_ body: (RPCTypedCall<VolumeRestoreRequest, VolumeRestoreResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Volumes.restore, body)
         }
     }

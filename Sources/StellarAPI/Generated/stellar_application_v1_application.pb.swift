@@ -10,6 +10,11 @@
 
 /// Applications: create, delete, list, inspect and restart.
 
+#if canImport(FoundationEssentials)
+public import FoundationEssentials
+#else
+public import Foundation
+#endif
 public import SwiftProtobuf
 
 // If the compiler emits an error on this type, it is because this file
@@ -65,6 +70,10 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
 
   /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
   public var allowEmptyVolumes: Bool = false
+
+  /// The content of the spec's files, each encoded as described in Docs/API.md. The spec refers to one by its SHA-256 hash.
+  /// Content that the app already has may be left out. At most 1 MB each, and 4 MB together.
+  public var files: [Data] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -665,7 +674,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{2}\u{8}files\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -679,6 +688,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 100: try { try decoder.decodeSingularBoolField(value: &self.keepImages) }()
       case 101: try { try decoder.decodeSingularStringField(value: &self.spec) }()
       case 102: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
+      case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
       default: break
       }
     }
@@ -703,6 +713,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if self.allowEmptyVolumes != false {
       try visitor.visitSingularBoolField(value: self.allowEmptyVolumes, fieldNumber: 102)
     }
+    if !self.files.isEmpty {
+      try visitor.visitRepeatedBytesField(value: self.files, fieldNumber: 110)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -713,6 +726,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.spec != rhs.spec {return false}
     if lhs.keepImages != rhs.keepImages {return false}
     if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
+    if lhs.files != rhs.files {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

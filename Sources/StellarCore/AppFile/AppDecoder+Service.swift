@@ -49,7 +49,7 @@ extension AppDecoder {
         "platform": "a node takes the image's variant for its own platform",
         "profiles": "put the services into different apps",
         "secrets": "use a bind mount, or \"process\": {\"env\": […]}",
-        "configs": "use a bind mount, or \"process\": {\"env\": […]}",
+        "configs": "use \"files\"",
         "security_opt": "use \"privileged\" or \"capabilities\"",
         "stdin_open": "containers have no terminal; leave it out",
         "tty": "containers have no terminal; leave it out",

@@ -63,6 +63,20 @@ enum AppSchema {
         ]
     )
 
+    static let file = JSONSchema.object(
+        required: ["destination"],
+        [
+            ("source", .string.described("The file or directory to upload, relative to the app file.")),
+            ("content", .string.described("The text of the file, instead of a source.")),
+            ("digest", .string.described("The hash of content that was uploaded earlier, instead of a source.")),
+            ("destination", absolutePath.described("The path in the container.")),
+            ("read_only", .boolean.described("If true, the container cannot change its copy.")),
+            ("mode", .string(matching: "^0*[0-7]{1,3}$").described("The permissions in octal, such as 0440.")),
+            ("uid", userID.described("The owner. The default is the user of the container's process.")),
+            ("gid", userID.described("The group. The default is the group of the container's process.")),
+        ]
+    )
+
     static let standby = JSONSchema.object([
         ("copies", .integer(1...StandbyPolicy.maximumCopies).described("How many other nodes keep a copy.")),
         ("every", .duration.described("How often the copies are updated.")),

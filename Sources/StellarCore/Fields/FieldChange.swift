@@ -66,6 +66,14 @@ private struct Settings {
                 let value = JSONNode(.string(String(decoding: parts[1], as: UTF8.self)))
                 return ("\(path).\(String(decoding: parts[0], as: UTF8.self))", value.text(indented: false))
             }
+        case .array(let elements) where path == "files":
+            // Name each file by its destination, which says more than its position.
+            return elements.flatMap { element -> [(String, String)] in
+                guard case .object(let members) = element.value,
+                    case .string(let destination)? = members.first(where: { $0.name == "destination" })?.node.value
+                else { return [] }
+                return [("files[\(destination)]", element.text(indented: false))]
+            }
         case .array(let elements) where elements.contains { if case .object = $0.value { true } else { false } }:
             return elements.enumerated().flatMap { flatten($1, at: "\(path)[\($0)]") }
         default:

@@ -496,6 +496,21 @@ extension ServiceField {
             role: .deploy,
             visibility: .visible
         ),
+        ServiceField(
+            "files",
+            \.files,
+            summary:
+                "Files and small directories that are deployed with the app, such as ./nginx.conf:/etc/nginx/nginx.conf.",
+            format: FieldFormat(
+                schema: .list(of: .anyOf(.string, AppSchema.file)),
+                decode: { $0.files($1.fields, of: $1.service) },
+                encode: { .array($0.map(\.node)) }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            // The hash is secret too, because it would confirm a guess of a password in the file.
+            visibility: .secret
+        ),
     ]
 
     static let names = all.map(\.name)

@@ -25,6 +25,8 @@ public struct Service: Sendable, Hashable {
     public var mounts: [Mount]
     /// The volumes that the replicas mount.
     public var volumes: [Volume] = []
+    /// The files and small directories that are deployed with the app.
+    public var files: [ServiceFile] = []
     /// Keeps copies of the service's volumes on other nodes; nil keeps none.
     public var standby: StandbyPolicy?
     /// Ports that the nameserver announces.
