@@ -47,6 +47,20 @@ extension AppDecoder {
         return nil
     }
 
+    /// Checks that no two services of an app have the same name or alias.
+    mutating func checkAliases(_ services: [(service: Service, place: DocumentReader.Place)]) {
+        var owners = Dictionary(services.map { ($0.service.name, $0.service.name) }) { first, _ in first }
+        for (service, place) in services {
+            for alias in service.aliases {
+                let owner = owners[alias.lowercased()] ?? service.name
+                owners[alias.lowercased()] = owner
+                guard owner != service.name else { continue }
+                let message = "\(quoted(alias)) is already a name of service \(owner); give it to only one service"
+                reader.report("\(place.path).aliases", at: place.node.offset, message)
+            }
+        }
+    }
+
     /// Entries as `NAME=ADDRESS`, or `NAME:ADDRESS` as in compose files.
     mutating func extraHosts(_ fields: DocumentReader.Fields) -> [HostEntry] {
         var entries: [HostEntry] = []
@@ -64,11 +78,40 @@ extension AppDecoder {
     }
 
     /// Whether a text is an IPv4 address or looks like an IPv6 one: a wrong line in /etc/hosts does no harm.
-    private static func isAddress(_ text: String) -> Bool {
+    static func isAddress(_ text: String) -> Bool {
         if IPv4Address(text) != nil { return true }
         let digits = text.utf8.filter { $0 != UInt8(ascii: ":") }
         return text.utf8.count <= 39 && text.utf8.count - digits.count >= 2
             && digits.allSatisfy { Character(UnicodeScalar($0)).isHexDigit }
+    }
+
+    // MARK: The network
+
+    mutating func networkMode(_ fields: DocumentReader.Fields) -> NetworkMode? {
+        guard let node = fields.node("network") else { return nil }
+        switch node.value {
+        case .bool(let isEnabled): return isEnabled ? .cluster : .disabled
+        case .string("host"): return .host
+        default:
+            reader.expected("true, false or \"host\"", node, fields.path("network"))
+            return nil
+        }
+    }
+
+    /// Reports the fields that cannot be combined with the host network.
+    mutating func checkHostNetwork(_ service: Service, _ fields: DocumentReader.Fields) {
+        guard service.networkMode == .host else { return }
+        let problems = [
+            ("ports", !service.ports.isEmpty, "the process opens the node's ports itself, so remove them"),
+            ("isolated", service.isIsolated, "remove one of the two"),
+            ("userns", service.userNamespace == .auto, "remove one of the two"),
+            ("sysctls", service.sysctls.keys.contains { $0.hasPrefix("net.") }, "set net.* parameters on the node"),
+            ("update", service.update.order == .startFirst, "two replicas cannot share a port, so remove \"order\""),
+        ]
+        for (field, isSet, remedy) in problems where isSet {
+            let message = "conflicts with \"network\": \"host\"; \(remedy)"
+            reader.report(fields.path(field), at: fields.offset(field), message)
+        }
     }
 
     // MARK: The kernel

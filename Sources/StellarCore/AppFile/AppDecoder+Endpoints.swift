@@ -18,6 +18,7 @@ extension AppDecoder {
                 reader.report(place.path, at: place.node.offset, "is the same as \(first); keep one")
             }
         }
+        addUnpublishedPorts(fields, to: &endpoints)
         return endpoints
     }
 

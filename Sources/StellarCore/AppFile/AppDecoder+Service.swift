@@ -35,10 +35,8 @@ extension AppDecoder {
         "deploy": "use \"replicas\", \"mode\", \"resources\", \"restart\", \"update\" and \"placement_preference\"",
         "update_config": "use \"update\"",
         "device_cgroup_rules": "use \"devices\"",
-        "dns": "containers ask their node's nameserver",
         "domainname": "write it into \"hostname\"",
         "env_file": "put the variables in \"process\", as \"env\"",
-        "group_add": "use \"process\": {\"user\": \"NAME\"}: it has all groups of the image's /etc/group",
         "links": "containers find each other by name: <app>.<service>.stellar",
         "mem_reservation": "use \"resources\": {\"memory\": …}",
         "memswap_limit": "\"resources\": {\"memory\": …} has the swap in it",
@@ -50,9 +48,7 @@ extension AppDecoder {
         "profiles": "put the services into different apps",
         "secrets": "use a bind mount, or \"process\": {\"env\": […]}",
         "configs": "use \"files\"",
-        "security_opt": "use \"privileged\" or \"capabilities\"",
-        "stdin_open": "containers have no terminal; leave it out",
-        "tty": "containers have no terminal; leave it out",
+        "security_opt": "use \"no_new_privileges\", \"privileged\" or \"capabilities\"",
         "userns_mode": "use \"userns\"",
     ]
 
@@ -95,6 +91,7 @@ extension AppDecoder {
         }
         checkVolumes(of: service, fields)
         checkJob(service, fields)
+        checkHostNetwork(service, fields)
         if service.volumes.contains(where: { !$0.isOfImage }), service.update.order == .startFirst {
             let message =
                 "\"start_first\" does not work with volumes: the old replica stops before the new one starts; remove \"order\""

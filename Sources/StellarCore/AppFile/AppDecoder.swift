@@ -47,6 +47,7 @@ struct AppDecoder {
             }
         }
         checkPorts(placed.filter { !$0.service.ports.isEmpty })
+        checkAliases(placed)
         checkSharedVolumes(placed)
         checkDependencies(placed)
         return services

@@ -48,6 +48,25 @@ extension FieldFormat<String> {
     }
 }
 
+extension FieldFormat<[String]> {
+    /// A list of strings that are validated one by one.
+    ///
+    /// - Parameter what: the kind of entry, for errors: `IP address`.
+    static func list(of what: String, isValid: @escaping @Sendable (String) -> Bool) -> Self {
+        Self(
+            schema: .strings,
+            decode: { decoder, source in
+                decoder.limitedStrings(source.fields, source.name).compactMap { text, place in
+                    if isValid(text) { return text }
+                    decoder.reader.report(place.path, at: place.node.offset, "\(quoted(text)) is not a valid \(what)")
+                    return nil
+                }
+            },
+            encode: { .strings($0) }
+        )
+    }
+}
+
 extension FieldFormat<Duration> {
     /// A duration such as `30s`, from zero to `maximum`.
     static func duration(upTo maximum: Duration) -> Self {

@@ -86,11 +86,15 @@ extension ServiceField {
         ),
         ServiceField(
             "network",
-            \.network,
-            summary: "If false, the containers have only a loopback interface.",
-            format: .flag,
+            \.networkMode,
+            summary: "If false, the containers have only a loopback interface. With host, they use the node's network.",
+            format: FieldFormat(
+                schema: .anyOf(.boolean, .words(["host"])),
+                decode: { $0.networkMode($1.fields) },
+                encode: { $0 == .host ? .string("host") : .bool($0 == .cluster) }
+            ),
             change: .recreatesContainer,
-            role: .deploy,
+            role: .adminIf { mode, _ in mode == .host ? ["the host network"] : [] },
             visibility: .visible
         ),
         ServiceField(
@@ -150,7 +154,7 @@ extension ServiceField {
         ServiceField(
             "ports",
             \.ports,
-            summary: "Ports to publish on the nodes, such as 8080:80.",
+            summary: "Ports to publish on the nodes, such as 8080:80. A container port alone is short for an endpoint.",
             format: FieldFormat(
                 schema: .list(of: .anyOf(.string, AppSchema.port)),
                 decode: { $0.ports($1.fields) },
@@ -510,6 +514,71 @@ extension ServiceField {
             role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
             // The hash is secret too, because it would confirm a guess of a password in the file.
             visibility: .secret
+        ),
+        ServiceField(
+            "tty",
+            \.hasTerminal,
+            summary: "If true, the process gets a terminal.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "stdin_open",
+            \.keepsInputOpen,
+            summary: "If true, the process's standard input stays open.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "dns",
+            \.dnsServers,
+            summary: "The DNS servers for names outside the cluster.",
+            format: .list(of: "IP address", isValid: AppDecoder.isAddress),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "dns_search",
+            \.dnsSearchDomains,
+            summary: "The DNS search domains.",
+            format: .list(of: "domain name") {
+                $0 == "." || Name.isAlias($0.hasSuffix(".") ? String($0.dropLast()) : $0)
+            },
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "group_add",
+            \.additionalGroups,
+            summary: "Additional groups of the process: numbers, or names from the image's /etc/group.",
+            format: .list(of: "group name or number") { $0.utf8.count <= 255 && Name.isWord($0, marks: "_-.") },
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "no_new_privileges",
+            \.noNewPrivileges,
+            summary: "If true, setuid programs such as sudo cannot gain privileges.",
+            format: .flag,
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
+        ServiceField(
+            "aliases",
+            \.aliases,
+            summary: "Additional DNS names of the service, for containers of the same app.",
+            format: .list(of: "DNS name (letters, digits, _, - and .)", isValid: Name.isAlias),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
         ),
     ]
 

@@ -8,6 +8,16 @@ public enum PullPolicy: String, Sendable, Hashable, CaseIterable {
     case never
 }
 
+/// The network that a service's containers use.
+public enum NetworkMode: Sendable, Hashable {
+    /// Each container has its own network namespace, connected to the cluster's network.
+    case cluster
+    /// The containers share their node's interfaces and ports.
+    case host
+    /// The containers have only a loopback interface.
+    case disabled
+}
+
 /// A line of a container's /etc/hosts.
 public struct HostEntry: Sendable, Hashable {
     /// The host name.

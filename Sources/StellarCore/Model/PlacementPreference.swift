@@ -31,3 +31,8 @@ public struct PlacementPreference: Sendable, Hashable {
     /// Whether every node may run the service.
     public var allowsEveryNode: Bool { nodeIDs.isEmpty && labels.isEmpty }
 }
+
+extension Service {
+    /// The maximum number of replicas on one node. Two replicas on the host network would need the same ports.
+    var maxReplicasPerNode: Int? { networkMode == .host ? 1 : placementPreference?.maxReplicasPerNode }
+}

@@ -1,8 +1,9 @@
 extension Service {
-    /// The folders and files of the node that the service can write to.
-    public var writableFolders: Set<String> {
-        Set(mounts.filter { $0.type == "bind" && !$0.isReadOnly }.map(\.source))
-    }
+    /// The mounted host paths that other nodes may not have. They pin each replica to its node.
+    package var pinningPaths: Set<String> { Set(mounts.filter(\.pinsReplica).map(\.source)) }
+
+    /// The host directories and files in which the service can store data.
+    public var writableFolders: Set<String> { Set(mounts.filter { $0.pinsReplica && !$0.isReadOnly }.map(\.source)) }
 
     /// Whether replicas have data on their nodes: they start again where they were.
     public var hasDataOnNodes: Bool { !volumes.isEmpty || !writableFolders.isEmpty }
@@ -17,5 +18,20 @@ extension Service {
 }
 
 extension Mount {
+    /// Files that every node has, and that containers only read even if the mount is writable.
+    private static let timeZoneFiles = ["/etc/localtime", "/etc/timezone"].map(\.pathParts)
+    /// Paths that every node has, and that hold no data of an app.
+    private static let systemPaths = [
+        "/proc", "/sys", "/dev", "/run", "/var/run", "/lib/modules", "/usr/lib/modules", "/usr/share/zoneinfo",
+        "/etc/machine-id", "/etc/os-release",
+    ].map(\.pathParts)
+
+    fileprivate var pinsReplica: Bool {
+        guard type == "bind" else { return false }
+        let parts = source.pathParts
+        return !Self.timeZoneFiles.contains(parts)
+            && !(isReadOnly && Self.systemPaths.contains { parts.starts(with: $0) })
+    }
+
     fileprivate var isReadOnly: Bool { options.contains { ["ro", "rro", "readonly"].contains($0) } }
 }

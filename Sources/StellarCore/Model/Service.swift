@@ -19,8 +19,8 @@ public struct Service: Sendable, Hashable {
     public var process: Process
     /// Labels of each container. Keys under `stellar.io/` and `containerd.io/` are reserved for the daemon.
     public var labels: Labels
-    /// Whether the containers join the cluster's network; if not, they have a loopback interface only.
-    public var network: Bool
+    /// The network that the containers use.
+    public var networkMode: NetworkMode
     /// File systems mounted into the container, in order.
     public var mounts: [Mount]
     /// The volumes that the replicas mount.
@@ -95,6 +95,26 @@ public struct Service: Sendable, Hashable {
     public var preStart: [PreStartStep] = []
     /// Makes the service a job; nil for a service that keeps running.
     public var job: JobPolicy?
+    /// Whether the process gets a terminal.
+    public var hasTerminal = false
+    /// Whether the process's standard input stays open, instead of being at its end.
+    public var keepsInputOpen = false
+    /// The addresses of the DNS servers for names outside the cluster. If empty, the node's servers are used.
+    public var dnsServers: [String] = []
+    /// The DNS search domains. If empty, the node's domains are used; `.` stands for no domain.
+    public var dnsSearchDomains: [String] = []
+    /// Additional groups of the process: numbers, or names from the image's /etc/group.
+    public var additionalGroups: [String] = []
+    /// Whether setuid programs and file capabilities are prevented from granting privileges.
+    public var noNewPrivileges = false
+    /// Additional DNS names of the service, for containers of the same app. Case does not matter.
+    public var aliases: [String] = []
+
+    /// Whether the containers have a network other than loopback. Setting it to true selects the cluster's network.
+    public var network: Bool {
+        get { networkMode != .disabled }
+        set { networkMode = newValue ? .cluster : .disabled }
+    }
 
     /// The default of ``runtime``, which every containerd since 1.3 has. containerd 2 no longer has the original's
     /// `io.containerd.runc.v1`.
@@ -143,7 +163,7 @@ public struct Service: Sendable, Hashable {
         self.node = node
         self.process = process
         self.labels = labels
-        self.network = network
+        networkMode = network ? .cluster : .disabled
         self.mounts = mounts
         self.endpoints = endpoints
         self.replicas = replicas

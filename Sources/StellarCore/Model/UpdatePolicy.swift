@@ -41,7 +41,7 @@ public struct UpdatePolicy: Sendable, Hashable {
 extension Service {
     /// Whether a new replica starts before an old one stops.
     package var startsFirst: Bool {
-        !isGlobal && !runsOnce && volumes.isEmpty
+        !isGlobal && !runsOnce && volumes.isEmpty && networkMode != .host
             && (update.order ?? (hasDataOnNodes ? .stopFirst : .startFirst)) == .startFirst
     }
 }

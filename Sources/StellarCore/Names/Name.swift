@@ -48,6 +48,14 @@ public enum Name {
             }
     }
 
+    /// Whether a text can be an alias of a service: like a host name, but `_` and `-` are allowed anywhere.
+    package static func isAlias(_ name: String) -> Bool {
+        name.utf8.count <= 253
+            && name.split(separator: ".", omittingEmptySubsequences: false).allSatisfy {
+                $0.utf8.count <= maximumLength && isWord($0, marks: "_-")
+            }
+    }
+
     /// Whether a text is not empty and has only letters and digits of ASCII, and these marks.
     static func isWord(_ text: some StringProtocol, marks: String) -> Bool {
         !text.isEmpty

@@ -93,7 +93,9 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         self.service = service.name
         reason = .noRoom(slot)
         var needs: [String] = []
-        if let most = service.placementPreference?.maxReplicasPerNode {
+        if service.networkMode == .host {
+            needs.append("no replica of the service yet (the host network allows one per node)")
+        } else if let most = service.maxReplicasPerNode {
             needs.append("fewer than \(most) replicas of the service")
         }
         if !ports.isEmpty { needs.append("its ports free") }

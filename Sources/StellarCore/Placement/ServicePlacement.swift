@@ -65,10 +65,10 @@ struct ServicePlacement {
                 return .failure(PlacementError(slot: slot, service: service, home: home, allowed: keeping))
             }
             guard let node = home ?? previous[slot].flatMap({ keeping.contains($0) ? $0 : nil }) else { continue }
-            if hasGrown || takenPort(on: node) != nil,
+            if hasGrown || service.networkMode == .host || takenPort(on: node) != nil,
                 let place = (input.nodes + input.unavailable).first(where: { $0.id == node }), !hasRoom(place)
             {
-                guard !service.hasDataOnNodes else {
+                guard service.volumes.isEmpty, service.pinningPaths.isEmpty else {
                     return .failure(
                         noRoom(slot, on: [place])
                     )
@@ -162,7 +162,7 @@ struct ServicePlacement {
     /// Whether the number of replicas alone decides.
     private var isPlain: Bool {
         let preference = service.placementPreference ?? PlacementPreference()
-        return preference.spread.isEmpty && preference.maxReplicasPerNode == nil && service.resources.memory == nil
+        return preference.spread.isEmpty && service.maxReplicasPerNode == nil && service.resources.memory == nil
             && service.resources.cpuMillis == nil
     }
 
@@ -195,7 +195,7 @@ struct ServicePlacement {
     }
 
     private func hasRoom(_ node: Node) -> Bool {
-        let most = service.placementPreference?.maxReplicasPerNode ?? .max
+        let most = service.maxReplicasPerNode ?? .max
         return replicas[node.id, default: 0] < most && takenPort(on: node.id) == nil
             && load[node.id, default: NodeLoad()].hasMemory(for: service, on: node.capacity)
     }
