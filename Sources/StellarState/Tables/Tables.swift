@@ -6,6 +6,9 @@ import StellarStore
 /// Every kind of record in the replicated store.
 ///
 /// To add one, define its `Codable` value, declare its table here, and list the table in ``all``.
+///
+/// A table needs no flag for encryption: the values of all tables are encrypted on disk and in backups. Keys are not, so
+/// never put a secret in a key.
 package enum Tables {
     /// The layouts of all tables. Client writes through the Datastore API, backup restores and `sctl cluster forget` look up
     /// each table's owner and restore policy here.
