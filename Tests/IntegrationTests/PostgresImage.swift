@@ -27,6 +27,7 @@ enum PostgresImage {
                 exec su postgres -c "PATH=$PATH exec $0 $*"
             fi
             if [ ! -s "$PGDATA/PG_VERSION" ]; then
+                [ -z "$POSTGRES_PASSWORD_FILE" ] || POSTGRES_PASSWORD=$(cat "$POSTGRES_PASSWORD_FILE")
                 [ -n "$POSTGRES_PASSWORD" ] || { echo 'POSTGRES_PASSWORD is not set'; exit 1; }
                 echo "$POSTGRES_PASSWORD" > /tmp/password
                 initdb --auth trust --pwfile /tmp/password --no-sync --wal-segsize 1

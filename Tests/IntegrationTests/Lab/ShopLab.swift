@@ -13,6 +13,8 @@ final class ShopLab {
     let cluster: StellarCluster
     /// The app file of the last successful deploy.
     private(set) var file: ShopFile
+    /// The replica that runs PostgreSQL.
+    var database = "shop.db.0"
     private let images: ShopImages
     private var clients: [BackgroundProcess] = []
     private var deploys = 0
@@ -92,15 +94,16 @@ final class ShopLab {
 
     /// Prints a line for each request: the method, the status, both versions, and the id of a new order or an error.
     private static let client = """
-        import http.client, json, signal, socket, ssl, sys, time
+        import http.client, itertools, json, signal, socket, ssl, sys, time
         context = ssl._create_unverified_context()
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
         while signal.SIGTERM not in signal.sigpending():
-            for method, body in ("GET", None), ("POST", "item=teapot"):
+            for port, (method, body) in itertools.product(sys.argv[2:], [("GET", None), ("POST", "item=teapot")]):
                 connection = http.client.HTTPConnection("shop.test")
                 try:
-                    plain = socket.create_connection(("127.0.0.1", 443), timeout=60)
-                    connection.sock = context.wrap_socket(plain, server_hostname="shop.test")
+                    connection.sock = socket.create_connection(("127.0.0.1", port), timeout=60)
+                    if port == "443":
+                        connection.sock = context.wrap_socket(connection.sock, server_hostname="shop.test")
                     connection.request(method, "/api/orders", body, {"Content-Type": "application/x-www-form-urlencoded"})
                     response = connection.getresponse()
                     content = response.read()
@@ -108,7 +111,7 @@ final class ShopLab {
                     detail = json.loads(content)["id"] if response.status == 201 else time.strftime("%T")
                     print(method, response.status, *versions, detail, flush=True)
                 except Exception as error:
-                    print(method, 0, "-", "-", time.strftime("%T"), repr(error), flush=True)
+                    print(method, 0, "-", "-", time.strftime("%T"), port, repr(error), flush=True)
                 connection.close()
                 time.sleep(float(sys.argv[1]))
         """
@@ -124,9 +127,11 @@ final class ShopLab {
         var succeeded: Bool { status == (method == "POST" ? "201" : "200") }
     }
 
-    func startClients() throws {
+    /// - Parameter ports: the node's ports that each client uses in turn: 443 for the proxy, or a published port.
+    func startClients(ports: [Int] = [443]) throws {
         clients = try cluster.nodes.map { node in
-            let command = ["/usr/bin/python3", "-c", Self.client, Soak.either("0.2", long: "0.02")]
+            let command =
+                ["/usr/bin/python3", "-c", Self.client, Soak.either("0.2", long: "0.02")] + ports.map(String.init)
             let log = "\(node.directory)/responses"
             return try BackgroundProcess(node.wrapper[0], node.wrapper.dropFirst() + command, log: log)
         }
@@ -179,14 +184,14 @@ final class ShopLab {
     /// The node that runs the database.
     func databaseNode() async throws -> Node {
         try await eventually("the database runs") {
-            for node in cluster.nodes where (try? await node.running().contains("shop.db.0")) == true { return node }
+            for node in cluster.nodes where (try? await node.running().contains(database)) == true { return node }
             return nil
         }
     }
 
     /// Runs a statement in the database, and returns a line for each row.
     func query(_ statement: String) async throws -> [String] {
-        let namespace = "--net=\(try await databaseNode().stateDirectory)/ns/shop.db.0/net"
+        let namespace = "--net=\(try await databaseNode().stateDirectory)/ns/\(database)/net"
         let psql = ["\(PostgresImage.binaries)/psql", "-XAtq", "-h", "127.0.0.1", "-U", "postgres", "-c", statement]
         return try await ChildProcess.check("nsenter", [namespace] + psql).split(separator: "\n").map(String.init)
     }

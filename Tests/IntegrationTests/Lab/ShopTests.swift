@@ -162,7 +162,7 @@ struct ShopTests {
         #expect(try await lab.query("SELECT version FROM seeds ORDER BY id") == ["1", "2", "3"])
     }
 
-    private func everyOrderIsShipped(_ lab: ShopLab) async throws {
+    func everyOrderIsShipped(_ lab: ShopLab) async throws {
         let responses = try await lab.stopClients()
         print("\(responses.count) requests")
         #expect(responses.filter { !$0.succeeded }.isEmpty)
