@@ -32,7 +32,7 @@ public enum MethodAccess: Sendable, Hashable {
         typealias Methods = StellarMethods
         return [
             Methods.Application.info, Methods.Application.list, Methods.Application.get, Methods.Application.history,
-            Methods.Application.why, Methods.Jobs.list, Methods.Jobs.logs,
+            Methods.Application.why, Methods.Jobs.list, Methods.Jobs.logs, Methods.Secrets.list,
             Methods.Cluster.info, Methods.Cluster.containers, Methods.Cluster.images, Methods.Cluster.nodes,
             Methods.Cluster.health, Methods.Cluster.peers, Methods.Cluster.roundTrips, Methods.Cluster.status,
             Methods.Cluster.converge, Methods.Cluster.quarantine, Methods.Cluster.keys,
@@ -59,6 +59,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Application.rolloutStream, Methods.Application.scaleStream, Methods.Application.stopStream,
             Methods.Application.startStream, Methods.Application.rollbackStream, Methods.Application.plan,
             Methods.Replicas.exec, Methods.Replicas.forward, Methods.Jobs.start,
+            Methods.Secrets.set, Methods.Secrets.delete,
             Methods.Volumes.create, Methods.Volumes.delete, Methods.Volumes.copy, Methods.Volumes.move,
             Methods.Volumes.backup, Methods.Volumes.undelete, Methods.Volumes.rename, Methods.Volumes.promote,
             Methods.Volumes.reset,

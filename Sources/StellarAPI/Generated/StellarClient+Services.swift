@@ -870,6 +870,29 @@ extension StellarClient {
         }
     }
 
+    /// The methods of `stellar.services.secret.v1.Secrets`.
+    public var secrets: Secrets { .init(client: self) }
+
+    /// A client of `stellar.services.secret.v1.Secrets`.
+    public struct Secrets: Sendable {
+        let client: StellarClient
+
+        /// Sets a secret, and updates the services that use it. The stream ends with their rollout. The app need not exist.
+        public func set(_ request: SecretsSetRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.Secrets.set, request, body)
+        }
+
+        /// Lists secrets and the services that use them.
+        public func list(_ request: SecretsListRequest) async throws -> SecretsListResponse {
+            try await client.call(StellarMethods.Secrets.list, request)
+        }
+
+        /// Deletes a secret with all of its versions. Fails if a service uses it.
+        public func delete(_ request: SecretsDeleteRequest) async throws {
+            try await client.send(StellarMethods.Secrets.delete, request)
+        }
+    }
+
     /// The methods of `stellar.services.volume.v1.Volumes`.
     public var volumes: Volumes { .init(client: self) }
 

@@ -252,6 +252,15 @@ public enum StellarMethods {
         public static let schedule = RPCMethod(serviceName, "Schedule")
     }
 
+    /// `stellar.services.secret.v1.Secrets`.
+    public enum Secrets {
+        public static let packageName = "stellar.services.secret.v1"
+        public static let serviceName = "stellar.services.secret.v1.Secrets"
+        public static let set = RPCMethod(serviceName, "Set")
+        public static let list = RPCMethod(serviceName, "List")
+        public static let delete = RPCMethod(serviceName, "Delete")
+    }
+
     /// `stellar.services.version.v1.Version`.
     public enum Version {
         public static let packageName = "stellar.services.version.v1"

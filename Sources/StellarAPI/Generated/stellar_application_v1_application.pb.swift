@@ -71,6 +71,9 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
   public var allowEmptyVolumes: Bool = false
 
+  /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
+  public var secrets: Dictionary<String,Data> = [:]
+
   /// The content of the spec's files, each encoded as described in Docs/API.md. The spec refers to one by its SHA-256 hash.
   /// Content that the app already has may be left out. At most 1 MB each, and 4 MB together.
   public var files: [Data] = []
@@ -674,7 +677,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{2}\u{8}files\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{2}\u{8}files\0\u{2}\u{a}secrets\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -689,6 +692,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 101: try { try decoder.decodeSingularStringField(value: &self.spec) }()
       case 102: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
       case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
+      case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
       default: break
       }
     }
@@ -716,6 +720,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if !self.files.isEmpty {
       try visitor.visitRepeatedBytesField(value: self.files, fieldNumber: 110)
     }
+    if !self.secrets.isEmpty {
+      try visitor.visitMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: self.secrets, fieldNumber: 120)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -726,6 +733,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.spec != rhs.spec {return false}
     if lhs.keepImages != rhs.keepImages {return false}
     if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
+    if lhs.secrets != rhs.secrets {return false}
     if lhs.files != rhs.files {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true

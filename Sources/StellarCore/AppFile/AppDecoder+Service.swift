@@ -46,7 +46,6 @@ extension AppDecoder {
         "pids_limit": "use \"resources\": {\"pids\": …}",
         "platform": "a node takes the image's variant for its own platform",
         "profiles": "put the services into different apps",
-        "secrets": "use a bind mount, or \"process\": {\"env\": […]}",
         "configs": "use \"files\"",
         "security_opt": "use \"no_new_privileges\", \"privileged\" or \"capabilities\"",
         "userns_mode": "use \"userns\"",
@@ -91,6 +90,7 @@ extension AppDecoder {
         }
         checkVolumes(of: service, fields)
         checkJob(service, fields)
+        checkSecretReferences(of: service, fields)
         checkHostNetwork(service, fields)
         if service.volumes.contains(where: { !$0.isOfImage }), service.update.order == .startFirst {
             let message =

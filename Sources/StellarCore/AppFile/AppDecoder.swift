@@ -24,7 +24,9 @@ struct AppDecoder {
             return nil
         }
         let services = services(places, app: name)
-        return App(name: name ?? "", labels: labels, services: services)
+        var app = App(name: name ?? "", labels: labels, services: services)
+        app.secrets = secretSources(fields)
+        return app
     }
 
     private mutating func services(_ places: [DocumentReader.Place], app: String?) -> [Service] {

@@ -10,6 +10,7 @@ extension AppFile {
         members.add("name", .string(app.name))
         members.add("labels", strings: app.labels.list)
         members.add("services", .array(services))
+        members.add("secrets", object: node(of: app.secrets))
         return members.node
     }
 

@@ -16,6 +16,7 @@ enum AppSchema {
             ("name", name.described("The name of the app: a DNS label.")),
             ("labels", .strings.described("Labels of the app, as key=value.")),
             ("services", .list(of: service).with("minItems", .number("1")).described("The services of the app.")),
+            ("secrets", .map(of: secretSource).described("The secrets that get their values in a deploy, by name.")),
             ("$schema", .string.described("The location of this schema, for editors. Stellar ignores it.")),
         ]
     )

@@ -49,7 +49,7 @@ private struct Settings {
     }
 
     private func text(at path: String) -> String? {
-        values[path].map { $0 == visibleValues[path] ? $0 : FieldChange.mask }
+        values[path].map { $0 == visibleValues[path] ? $0.maskingURLPasswords : FieldChange.mask }
     }
 
     private static func flatten(_ node: JSONNode, at path: String) -> [(String, String)] {

@@ -62,19 +62,19 @@ extension Service {
 // MARK: Secrets
 
 extension Service.Process {
-    /// The environment is secret.
+    /// The environment is secret, and so are passwords in URLs.
     var visibleParts: Self {
-        var process = Self(uid: uid, gid: gid, user: user, args: args, workdir: workdir)
-        process.entrypoint = entrypoint
-        process.command = command
+        var process = Self(uid: uid, gid: gid, user: user, args: args.map(\.maskingURLPasswords), workdir: workdir)
+        process.entrypoint = entrypoint.map(\.maskingURLPasswords)
+        process.command = command.map(\.maskingURLPasswords)
         return process
     }
 }
 
 extension PreStartStep {
-    /// The environment is secret.
+    /// The environment is secret, and so are passwords in URLs.
     var visibleParts: Self {
-        var step = Self(command: command)
+        var step = Self(command: command.map(\.maskingURLPasswords))
         step.user = user
         step.workdir = workdir
         step.timeout = timeout
@@ -107,11 +107,12 @@ extension Endpoint {
 }
 
 extension HealthCheck {
-    /// The headers of an HTTP check are secret.
+    /// The headers of an HTTP check are secret, and so are passwords in URLs.
     var visibleParts: Self {
         let visible: Probe =
             switch probe {
-            case .exec, .tcp, .grpc, .none: probe
+            case .tcp, .grpc, .none: probe
+            case .exec(let command): .exec(command.map(\.maskingURLPasswords))
             case .http(let request):
                 .http(Request(port: request.port, path: request.path, status: request.status, body: request.body))
             }

@@ -580,6 +580,28 @@ extension ServiceField {
             role: .deploy,
             visibility: .visible
         ),
+        ServiceField(
+            "secrets",
+            \.secrets,
+            summary: "The secrets that the containers get as files, by default in /run/secrets.",
+            format: FieldFormat(
+                schema: .list(of: .anyOf(.string, AppSchema.secretFile)),
+                decode: { $0.secretFiles($1.fields, of: $1.service) },
+                encode: { .array($0.map(AppFile.node(of:))) }
+            ),
+            change: .recreatesContainer,
+            role: .adminIf { files, _ in files.flatMap { Mount.privileges(ofDestination: $0.destination) } },
+            visibility: .visible
+        ),
+        ServiceField(
+            "secret_versions",
+            \.secretVersions,
+            summary: "The versions of the service's secrets. Stellar sets this field, and ignores it in a deploy.",
+            format: FieldFormat(schema: .stringMap, decode: { $0.secretVersions($1.fields) }, encode: { .map($0) }),
+            change: .recreatesContainer,
+            role: .deploy,
+            visibility: .visible
+        ),
     ]
 
     static let names = all.map(\.name)

@@ -9,6 +9,8 @@ public struct App: Sendable, Hashable {
     public var labels: Labels
     /// The services in the order of the file. Each has a name of its own.
     public var services: [Service]
+    /// The secrets that get their values in a deploy, by name. Other secrets must be set with `sctl secrets set`.
+    public var secrets: [String: SecretSource] = [:]
 
     /// Creates an app without checking it; ``validate()`` checks it.
     public init(name: String, labels: Labels = [:], services: [Service] = []) {

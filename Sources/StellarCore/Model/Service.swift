@@ -115,6 +115,10 @@ public struct Service: Sendable, Hashable {
         get { networkMode != .disabled }
         set { networkMode = newValue ? .cluster : .disabled }
     }
+    /// The secrets that the containers get as files.
+    public var secrets: [SecretFile] = []
+    /// The version of each secret that the service uses, by name. The cluster sets this in each deploy.
+    public var secretVersions: [String: String] = [:]
 
     /// The default of ``runtime``, which every containerd since 1.3 has. containerd 2 no longer has the original's
     /// `io.containerd.runc.v1`.

@@ -1,0 +1,155 @@
+// The `secrets` fields of an app and of a service, and `secret://` references.
+extension AppDecoder {
+    mutating func secretSources(_ fields: DocumentReader.Fields) -> [String: SecretSource] {
+        guard let node = fields.node("secrets") else { return [:] }
+        guard case .object(let members) = node.value else {
+            reader.expected("an object such as {\"db_password\": {\"generate\": true}}", node, fields.path("secrets"))
+            return [:]
+        }
+        var sources: [String: SecretSource] = [:]
+        for member in members where check(secretName: member.name, fields.path("secrets"), at: member.offset) {
+            let path = fields.path("secrets") + "." + member.name
+            let hints = ["external": "remove the declaration, and set the value with sctl secrets set"]
+            let known = AppSchema.secretSource.names
+            guard let inner = reader.object(member.node, path, of: "a secret", known: known, hints: hints) else {
+                continue
+            }
+            let found = [
+                reader.bool(inner, "generate") == true ? SecretSource.generate : nil,
+                reader.string(inner, "file").map(SecretSource.file),
+                reader.string(inner, "environment").map(SecretSource.environment),
+            ].compactMap { $0 }
+            if found.count != 1 {
+                let message = "needs exactly one of \"generate\": true, \"file\" and \"environment\""
+                reader.report(path, at: member.offset, message)
+            } else if sources.updateValue(found[0], forKey: member.name) != nil {
+                reader.report(path, at: member.offset, "is given twice; keep one")
+            }
+        }
+        return sources
+    }
+
+    mutating func secretFiles(_ fields: DocumentReader.Fields, of service: Service) -> [SecretFile] {
+        let places = reader.list(fields, "secrets", of: "secrets")
+        guard withinLimit(places, fields, "secrets") else { return [] }
+        var taken = Set((service.mounts.map(\.destination) + service.volumes.map(\.destination)).map(PathRule.normal))
+        return places.compactMap { place in
+            guard let file = secretFile(place) else { return nil }
+            if !taken.insert(PathRule.normal(file.destination)).inserted {
+                let message = "something else is already mounted at \(quoted(file.destination)); use another path"
+                reader.report(place.path, at: place.node.offset, message)
+            }
+            return file
+        }
+    }
+
+    private mutating func secretFile(_ place: DocumentReader.Place) -> SecretFile? {
+        if case .string(let name) = place.node.value {
+            return check(secretName: name, place.path, at: place.node.offset) ? SecretFile(name: name) : nil
+        }
+        let hints = ["source": "use \"name\"", "target": "use \"destination\""]
+        let known = AppSchema.secretFile.names
+        guard let fields = reader.object(place.node, place.path, of: "a secret", known: known, hints: hints) else {
+            return nil
+        }
+        let name = reader.string(fields, "name") ?? ""
+        guard check(secretName: name, fields.path("name"), at: fields.offset("name")) else { return nil }
+        var file = SecretFile(name: name)
+        if let path = reader.string(fields, "destination") {
+            file.destination = path
+            if let problem = PathRule.problem(with: path) ?? (path.pathParts.isEmpty ? "must name a file" : nil) {
+                reader.report(fields.path("destination"), at: fields.offset("destination"), problem)
+            }
+        }
+        if let text = reader.string(fields, "mode") {
+            if let mode = UInt32(text, radix: 8), mode <= 0o777 {
+                file.mode = mode
+            } else {
+                let message = "\(quoted(text)) is not an octal file mode such as \"0400\""
+                reader.report(fields.path("mode"), at: fields.offset("mode"), message)
+            }
+        }
+        let ids = 0...UInt64(UInt32.max) - 1
+        file.uid = UInt32(reader.integer(fields, "uid", "a user id", in: ids) ?? 0)
+        file.gid = UInt32(reader.integer(fields, "gid", "a group id", in: ids) ?? 0)
+        return file
+    }
+
+    mutating func secretVersions(_ fields: DocumentReader.Fields) -> [String: String] {
+        let entries = reader.stringMap(fields, "secret_versions")
+        guard withinLimit(entries, fields, "secret_versions") else { return [:] }
+        return Dictionary(uniqueKeysWithValues: entries.map { ($0.key, $0.value) })
+    }
+
+    /// Checks the `secret://` references of a service, which work only in the values of environment variables.
+    mutating func checkSecretReferences(of service: Service, _ fields: DocumentReader.Fields) {
+        let process = service.process
+        let parts = [
+            ("process", process.env, process.args + process.entrypoint + process.command),
+            ("pre_start", service.preStart.flatMap(\.env), service.preStart.flatMap(\.command)),
+        ]
+        for (field, env, command) in parts {
+            for name in env.flatMap(Secret.references) {
+                _ = check(secretName: name, fields.path(field), at: fields.offset(field))
+            }
+            let keys = env.map { String($0.prefix { $0 != "=" }) }
+            if let name = (command + keys).flatMap(Secret.references).first {
+                let message = "secret://\(name) works only in the value of an environment variable; put it into \"env\""
+                reader.report(fields.path(field), at: fields.offset(field), message)
+            }
+        }
+    }
+
+    private mutating func check(secretName name: String, _ path: String, at offset: Int) -> Bool {
+        guard let problem = Secret.problem(withName: name) else { return true }
+        reader.report(path, at: offset, problem)
+        return false
+    }
+}
+
+extension AppSchema {
+    static let secretSource = JSONSchema.object([
+        ("generate", .boolean.described("If true, the first deploy generates a value.")),
+        ("file", .string.described("The file that sctl reads the value from.")),
+        ("environment", .string.described("The environment variable that sctl reads the value from.")),
+    ])
+
+    static let secretFile = JSONSchema.object(
+        required: ["name"],
+        [
+            ("name", .string.described("The name of the secret.")),
+            ("destination", .string.described("The path in the container. The default is /run/secrets/NAME.")),
+            ("mode", .string.described("The file's permissions in octal. The default is 0444.")),
+            ("uid", .integer(0...Int(UInt32.max) - 1).described("The file's owner.")),
+            ("gid", .integer(0...Int(UInt32.max) - 1).described("The file's group.")),
+        ]
+    )
+}
+
+extension AppFile {
+    static func node(of sources: [String: SecretSource]) -> JSONNode {
+        var members = ObjectBuilder()
+        for (name, source) in sources.sorted(by: { $0.key < $1.key }) {
+            var inner = ObjectBuilder()
+            switch source {
+            case .generate: inner.add("generate", .bool(true))
+            case .file(let path): inner.add("file", .string(path))
+            case .environment(let variable): inner.add("environment", .string(variable))
+            }
+            members.add(name, object: inner.node)
+        }
+        return members.node
+    }
+
+    static func node(of file: SecretFile) -> JSONNode {
+        let plain = SecretFile(name: file.name)
+        guard file != plain else { return JSONNode(.string(file.name)) }
+        var members = ObjectBuilder()
+        members.add("name", .string(file.name))
+        if file.destination != plain.destination { members.add("destination", .string(file.destination)) }
+        if file.mode != plain.mode { members.add("mode", .string("0" + String(file.mode, radix: 8))) }
+        if file.uid != 0 { members.add("uid", .number("\(file.uid)")) }
+        if file.gid != 0 { members.add("gid", .number("\(file.gid)")) }
+        return members.node
+    }
+}
