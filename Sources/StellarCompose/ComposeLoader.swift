@@ -2,6 +2,12 @@ import StellarCore
 
 /// Finds, reads and merges the files of a compose project.
 package struct ComposeLoader {
+    /// The default files, in order of preference.
+    package static let defaultNames = ["compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"]
+    private static let overrideNames = [
+        "compose.override.yml", "compose.override.yaml", "docker-compose.override.yml", "docker-compose.override.yaml",
+    ]
+
     /// The values of `-f`. If empty, the loader looks for the default files.
     package var paths: [String] = []
     package var projectName: String?
@@ -20,6 +26,111 @@ package struct ComposeLoader {
 
     /// Loads the project. Problems are in its ``ComposeProject/diagnostics``; if a file is unusable, the root is null.
     package func load() -> ComposeProject {
-        ComposeProject(name: "", directory: workingDirectory, root: JSONNode(.null))
+        let context = LoadContext(files: files, workingDirectory: workingDirectory)
+        var project = load(context: context)
+        context.reportUnsetVariables()
+        project.sources = context.sources
+        project.diagnostics = context.diagnostics
+        return project
+    }
+
+    private func load(context: LoadContext) -> ComposeProject {
+        var project = ComposeProject(name: "", directory: workingDirectory, root: JSONNode(.null))
+        // A .env file can name the compose files, whose directory can have another .env file.
+        let firstDirectory = directory(of: paths.map(absolute))
+        var variables = addingEnvFiles(to: environment, in: firstDirectory, context: context)
+        let paths = composeFiles(variables: variables, context: context)
+        project.directory = directory(of: paths)
+        if project.directory != firstDirectory, envFiles.isEmpty {
+            variables = addingEnvFiles(to: variables, in: project.directory, context: context)
+        }
+        let parsed = paths.compactMap { context.parse($0, for: nil) }
+        guard !paths.isEmpty, parsed.count == paths.count else { return project }
+
+        project.name = name(files: parsed, directory: project.directory, variables: variables, context: context)
+        variables["COMPOSE_PROJECT_NAME"] = project.name
+        project.environment = variables
+        let reader = ModelReader(
+            context: context,
+            projectDirectory: project.directory,
+            directory: project.directory,
+            variables: variables
+        )
+        let listed = variables["COMPOSE_PROFILES", default: ""].split { $0 == "," || $0 == " " }.map(String.init)
+        let resolver = ModelResolver(
+            context: context,
+            directory: project.directory,
+            variables: variables,
+            profiles: Set(profiles.isEmpty ? listed : profiles)
+        )
+        let root = resolver.resolve(reader.model(of: parsed))
+        if context.isUsable { project.root = root }
+        return project
+    }
+
+    private func absolute(_ path: String) -> String {
+        path == "-" ? path : LexicalPath.absolute(path, in: workingDirectory)
+    }
+
+    private func directory(of paths: [String]) -> String {
+        paths.first { $0 != "-" }.map(LexicalPath.parent) ?? workingDirectory
+    }
+
+    private func addingEnvFiles(
+        to variables: [String: String],
+        in directory: String,
+        context: LoadContext
+    ) -> [String: String] {
+        let paths = envFiles.map { LexicalPath.absolute($0, in: workingDirectory) }
+        return context.variables(variables, addingFiles: paths, orDefaultIn: directory, for: nil)
+    }
+
+    /// The absolute paths of the files to merge.
+    private func composeFiles(variables: [String: String], context: LoadContext) -> [String] {
+        if !paths.isEmpty { return paths.map(absolute) }
+        let listed = variables["COMPOSE_FILE", default: ""].split(separator: ":")
+        if !listed.isEmpty { return listed.map { absolute(String($0)) } }
+
+        var directory = LexicalPath.absolute(".", in: workingDirectory)
+        func find(_ names: [String]) -> String? {
+            let found = names.map { LexicalPath.absolute($0, in: directory) }.filter { files.kind(of: $0) != nil }
+            if found.count > 1 {
+                let shown = found.map(context.displayName)
+                context.warn("found \(shown.joined(separator: " and ")); using \(shown[0])", at: nil)
+            }
+            return found.first
+        }
+        while true {
+            if let main = find(Self.defaultNames) { return [main, find(Self.overrideNames)].compactMap { $0 } }
+            guard directory != "/" else { break }
+            directory = LexicalPath.parent(of: directory)
+        }
+        context.fail("there is no compose.yaml in this directory or its parents; name a file with -f", at: nil)
+        return []
+    }
+
+    private func name(
+        files: [ParsedFile],
+        directory: String,
+        variables: [String: String],
+        context: LoadContext
+    ) -> String {
+        func normalized(_ name: String) -> String {
+            let kept = name.lowercased().filter { $0.isASCII && ($0.isLetter || $0.isNumber || $0 == "_" || $0 == "-") }
+            return String(kept.drop { $0 == "_" || $0 == "-" })
+        }
+        if let given = projectName ?? variables["COMPOSE_PROJECT_NAME"], !given.isEmpty {
+            if normalized(given) != given {
+                let rule = "use lowercase letters, digits, hyphens and underscores, and start with a letter or digit"
+                context.fail("invalid project name \(quoted(given)): \(rule)", at: nil)
+            }
+            return normalized(given)
+        }
+        let written = files.flatMap(\.documents).compactMap { $0.root[key: "name"] }.last
+            .flatMap { context.interpolate(Located($0, path: "name"), variables: variables)?.scalarText }
+        let candidates = [written ?? "", String(directory.split(separator: "/").last ?? "")].map(normalized)
+        if let name = candidates.first(where: { !$0.isEmpty }) { return name }
+        context.fail("the name of the directory is not a valid project name; choose one with -p", at: nil)
+        return ""
     }
 }

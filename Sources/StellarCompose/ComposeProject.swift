@@ -13,6 +13,8 @@ package struct ComposeProject: Sendable {
     /// Unlike in that output, unknown keys and extensions are kept, `$` is not escaped, no default network is added, and
     /// relative paths stay relative to ``directory`` and start with `./` or `../`. Booleans and numbers may be strings.
     package var root: JSONNode
+    /// The variables for interpolation: those of the process, over those of `.env` or the `--env-file` options.
+    package var environment: [String: String] = [:]
     package var sources = SourceMap()
     /// Errors and warnings from loading. A value that has an error is left out of ``root``.
     package var diagnostics: [Diagnostic] = []

@@ -26,8 +26,11 @@ final class YAMLParser {
     private let start: Int
     /// The last position that was converted. libyaml counts Unicode scalars.
     private var cursor: (scalar: Int, byte: Int)
+    /// The number that is added to the offsets of events and errors.
+    private let firstOffset: Int
 
-    init(bytes: [UInt8]) {
+    init(bytes: [UInt8], firstOffset: Int) {
+        self.firstOffset = firstOffset
         start = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
         cursor = (0, start)
         input = .allocate(capacity: bytes.count)
@@ -48,7 +51,7 @@ final class YAMLParser {
         var raw = yaml_event_t()
         guard yaml_parser_parse(parser, &raw) == 1 else { throw syntaxError() }
         defer { yaml_event_delete(&raw) }
-        var event = Event(kind: .end, offset: offset(of: raw.start_mark))
+        var event = Event(kind: .end, offset: firstOffset + offset(of: raw.start_mark))
         switch raw.type {
         case YAML_STREAM_START_EVENT:
             return try next()
@@ -80,7 +83,10 @@ final class YAMLParser {
         let state = parser.pointee
         var message = "invalid YAML: " + (state.problem.map { String(cString: $0) } ?? "out of memory")
         guard state.error != YAML_READER_ERROR else {
-            return JSONSyntaxError(message: message, offset: min(start + state.problem_offset, input.count))
+            return JSONSyntaxError(
+                message: message,
+                offset: firstOffset + min(start + state.problem_offset, input.count)
+            )
         }
         let position = offset(of: state.problem_mark)
         if position < input.count, input[position] == UInt8(ascii: "\t") {
@@ -90,7 +96,7 @@ final class YAMLParser {
         } else if let context = state.context {
             message += " \(String(cString: context)) that starts on line \(state.context_mark.line + 1)"
         }
-        return JSONSyntaxError(message: message, offset: position)
+        return JSONSyntaxError(message: message, offset: firstOffset + position)
     }
 
     private func offset(of mark: yaml_mark_t) -> Int {

@@ -1,12 +1,19 @@
 package import StellarCore
 
-/// Reads one YAML document into a `JSONNode` whose offsets point into the YAML text.
+/// Reads a YAML document into a `JSONNode` whose offsets point into the YAML text.
 ///
 /// Aliases and merge keys (`<<`) are expanded. An unquoted value is null, a boolean or a number only if it is spelled
 /// `null`, `~`, `true`, `false` or like a JSON number. So `no`, `22:22` and `0755` stay strings.
 package struct YAMLReader {
     /// The maximum number of keys and values, after aliases are expanded.
     package static let maximumValues = 1_000_000
+
+    /// The documents of a file.
+    package struct Stream {
+        package var documents: [JSONNode] = []
+        /// The tags of the nodes that have one, by the offset of the node.
+        package var tags: [Int: String] = [:]
+    }
 
     /// The size of a node after aliases are expanded.
     private struct Size {
@@ -22,6 +29,8 @@ package struct YAMLReader {
 
     private let parser: YAMLParser
     private let maximumSize: Int
+    private let allowedTags: Set<String>
+    private var tags: [Int: String] = [:]
     private var anchors: [String: Anchor] = [:]
     private var total = Size()
     /// The deepest level of nesting inside the node that is being read.
@@ -34,10 +43,7 @@ package struct YAMLReader {
     ///   - maximumSize: The limit in bytes for the text, and for its keys and values after aliases are expanded.
     /// - Throws: The first error: bad syntax, a duplicate key, an unsupported tag, a second document or an exceeded limit.
     package static func read(_ bytes: [UInt8], maximumSize: Int) throws(JSONSyntaxError) -> JSONNode {
-        guard bytes.count <= maximumSize else {
-            throw JSONSyntaxError(message: "the document is larger than the limit of \(maximumSize) bytes", offset: 0)
-        }
-        var reader = YAMLReader(parser: YAMLParser(bytes: bytes), maximumSize: maximumSize)
+        var reader = try YAMLReader(bytes: bytes, maximumSize: maximumSize, allowedTags: [], firstOffset: 0)
         guard case .documentStart = try reader.parser.next().kind else {
             throw JSONSyntaxError(message: "the document is empty", offset: 0)
         }
@@ -50,13 +56,48 @@ package struct YAMLReader {
         return node
     }
 
-    private init(parser: YAMLParser, maximumSize: Int) {
-        self.parser = parser
+    /// Reads all documents of a file. The limits apply to the file as a whole.
+    ///
+    /// - Parameters:
+    ///   - bytes: The YAML text.
+    ///   - maximumSize: The limit in bytes for the text, and for its keys and values after aliases are expanded.
+    ///   - allowedTags: Tags to accept besides `!!str`. They are reported, and do not affect the values.
+    ///   - firstOffset: The offset of the first byte, for nodes and errors.
+    /// - Throws: The first error: bad syntax, a duplicate key, an unsupported tag or an exceeded limit.
+    package static func readStream(
+        _ bytes: [UInt8],
+        maximumSize: Int,
+        allowedTags: Set<String>,
+        firstOffset: Int
+    ) throws(JSONSyntaxError) -> Stream {
+        var reader = try Self(
+            bytes: bytes,
+            maximumSize: maximumSize,
+            allowedTags: allowedTags,
+            firstOffset: firstOffset
+        )
+        var documents: [JSONNode] = []
+        while case .documentStart = try reader.parser.next().kind {
+            documents.append(try reader.node(startingWith: reader.parser.next(), depth: 0))
+            _ = try reader.parser.next()  // The end of the document.
+        }
+        return Stream(documents: documents, tags: reader.tags)
+    }
+
+    private init(bytes: [UInt8], maximumSize: Int, allowedTags: Set<String>, firstOffset: Int) throws(JSONSyntaxError) {
+        guard bytes.count <= maximumSize else {
+            let message = "the document is larger than the limit of \(maximumSize) bytes"
+            throw JSONSyntaxError(message: message, offset: firstOffset)
+        }
+        self.parser = YAMLParser(bytes: bytes, firstOffset: firstOffset)
         self.maximumSize = maximumSize
+        self.allowedTags = allowedTags
     }
 
     /// Reads a node that is inside `depth` lists and mappings, and records its anchor.
     private mutating func node(startingWith event: YAMLParser.Event, depth: Int) throws(JSONSyntaxError) -> JSONNode {
+        var event = event
+        if let tag = event.tag, allowedTags.contains(tag) { tags[event.offset] = event.tag.take() }
         let before = total
         let deepestOutside = deepest
         deepest = depth
@@ -89,6 +130,7 @@ package struct YAMLReader {
                 throw JSONSyntaxError(message: message, offset: event.offset)
             }
             try count(anchor.size, depth: depth + anchor.height, at: event.offset)
+            tags[event.offset] = tags[anchor.node.offset]
             return anchor.node.value
         }
         try count(Size(values: 1), depth: depth + 1, at: event.offset)

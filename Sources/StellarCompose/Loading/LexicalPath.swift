@@ -1,0 +1,28 @@
+/// Operations on paths that do not look at the file system.
+enum LexicalPath {
+    /// Resolves `path` against an absolute directory, and removes `.`, `..` and extra slashes.
+    static func absolute(_ path: String, in directory: String) -> String {
+        var components: [Substring] = []
+        for component in (path.hasPrefix("/") ? path : directory + "/" + path).split(separator: "/") {
+            if component == ".." {
+                _ = components.popLast()
+            } else if component != "." {
+                components.append(component)
+            }
+        }
+        return "/" + components.joined(separator: "/")
+    }
+
+    static func parent(of path: String) -> String {
+        absolute("..", in: path)
+    }
+
+    /// The way from `directory` to `path`, which are both absolute. It starts with `./` or `../`.
+    static func relative(_ path: String, to directory: String) -> String {
+        let target = path.split(separator: "/")
+        let start = directory.split(separator: "/")
+        let shared = zip(target, start).prefix { $0 == $1 }.count
+        let prefix = shared == start.count ? "./" : String(repeating: "../", count: start.count - shared)
+        return prefix + target[shared...].joined(separator: "/")
+    }
+}

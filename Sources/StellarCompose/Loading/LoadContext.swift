@@ -1,0 +1,214 @@
+import StellarCore
+import StellarYAML
+
+/// A compose file before interpolation.
+struct ParsedFile {
+    struct Document {
+        /// The document without the values that are tagged `!reset`.
+        var root: JSONNode
+        /// The keys that are tagged `!reset` or `!override`, whose earlier values are discarded.
+        var resets: ResetTree
+    }
+
+    var path: String
+    var documents: [Document]
+}
+
+/// The state of one load: the files that were read, the problems that were found, and the size limit.
+final class LoadContext {
+    static let maximumFileSize = 4 << 20
+    /// The limit in bytes for all that is read, substituted or copied, so that a small project cannot exhaust memory.
+    static let maximumProjectSize = 32 << 20
+    private static let maximumDiagnostics = 200
+    private static let allowedTags = Set(
+        ["!reset", "!override"]
+            + ["merge", "map", "seq", "int", "float", "bool", "null"].map { "tag:yaml.org,2002:" + $0 }
+    )
+
+    let files: any ProjectFiles
+    private let workingDirectory: String
+    private(set) var sources = SourceMap()
+    private(set) var diagnostics: [Diagnostic] = []
+    private var counts: [Diagnostic.Severity: Int] = [:]
+    private var hasDocuments = false
+    private var remainingSize = maximumProjectSize
+    /// The variables that were used without a value or a default, and the offset of their first use.
+    private var unsetVariables: [String: Int] = [:]
+
+    /// False once the project has exceeded its size limit.
+    var isUsable: Bool { remainingSize >= 0 }
+
+    init(files: any ProjectFiles, workingDirectory: String) {
+        self.files = files
+        self.workingDirectory = workingDirectory
+    }
+
+    // MARK: Diagnostics
+
+    func fail(_ message: String, at place: Located?) {
+        report(Diagnostic(.error, place?.path ?? "", at: place?.node.offset, message))
+    }
+
+    func warn(_ message: String, at place: Located?) {
+        report(Diagnostic(.warning, place?.path ?? "", at: place?.node.offset, message))
+    }
+
+    /// Reports an error, and returns nil in place of the value.
+    func reject<Value>(_ place: Located, _ message: String) -> Value? {
+        fail(message, at: place)
+        return nil
+    }
+
+    func reject<Value>(_ place: Located, expected: String) -> Value? {
+        reject(place, "expected \(expected), not \(place.node.typeDescription)")
+    }
+
+    func text(of place: Located) -> String? {
+        place.node.scalarText ?? reject(place, expected: "a string")
+    }
+
+    func report(_ diagnostic: Diagnostic) {
+        // Aliases and `extends` lead to the same place several times.
+        guard counts[diagnostic.severity, default: 0] < Self.maximumDiagnostics,
+            !diagnostics.contains(where: { $0.offset == diagnostic.offset && $0.message == diagnostic.message })
+        else { return }
+        counts[diagnostic.severity, default: 0] += 1
+        diagnostics.append(diagnostic)
+    }
+
+    func reportUnsetVariables() {
+        guard let offset = unsetVariables.values.min() else { return }
+        let names = unsetVariables.keys.sorted().joined(separator: ", ")
+        let message =
+            unsetVariables.count == 1
+            ? "the variable \(names) is not set, so it is empty; set it in .env, or write $$ for a literal $"
+            : "the variables \(names) are not set, so they are empty; set them in .env, or write $$ for a literal $"
+        diagnostics.append(Diagnostic(.warning, "", at: offset, message))
+    }
+
+    /// Counts `size` bytes against the limit, and returns whether they fit.
+    func charge(_ size: Int, at offset: Int?) -> Bool {
+        guard isUsable else { return false }
+        remainingSize -= size
+        if !isUsable {
+            let message = "the project expands to more than \(Self.maximumProjectSize >> 20) MiB"
+            diagnostics.append(Diagnostic(.error, "", at: offset, message))
+        }
+        return isUsable
+    }
+
+    // MARK: Files
+
+    /// A path as the user would type it.
+    func displayName(of path: String) -> String {
+        guard path != "-" else { return "stdin" }
+        let relative = LexicalPath.relative(path, to: workingDirectory)
+        if relative.hasPrefix("./") { return relative == "./" ? "." : String(relative.dropFirst(2)) }
+        return relative.count < path.count ? relative : path
+    }
+
+    /// Reads a file that `place` refers to, and returns its bytes with the offset of the first one.
+    func read(_ path: String, for place: Located?) -> (bytes: [UInt8], start: Int)? {
+        guard charge(4096, at: place?.node.offset) else { return nil }
+        do {
+            let bytes = try files.read(path, limit: Self.maximumFileSize)
+            guard charge(bytes.count, at: place?.node.offset) else { return nil }
+            return (bytes, sources.add(displayName(of: path), bytes))
+        } catch {
+            fail("cannot read \(displayName(of: path)): \(error)", at: place)
+            return nil
+        }
+    }
+
+    func parse(_ path: String, for place: Located?) -> ParsedFile? {
+        guard let (bytes, start) = read(path, for: place) else { return nil }
+        let stream: YAMLReader.Stream
+        do {
+            stream = try YAMLReader.readStream(
+                bytes,
+                maximumSize: Self.maximumFileSize,
+                allowedTags: Self.allowedTags,
+                firstOffset: start
+            )
+        } catch {
+            report(Diagnostic(.error, "", at: error.offset, error.message))
+            return nil
+        }
+        var file = ParsedFile(path: path, documents: [])
+        for var root in stream.documents where root.value != .null {
+            guard root.objectMembers != nil else {
+                return reject(Located(root, path: ""), expected: "a mapping with the key \"services\"")
+            }
+            guard charge(root.approximateSize, at: root.offset) else { return nil }
+            let resets = stream.tags.isEmpty ? ResetTree() : ResetTree(extractingFrom: &root, tags: stream.tags)
+            file.documents.append(ParsedFile.Document(root: root, resets: resets))
+        }
+        // An empty override file is harmless, but a project needs at least one document.
+        if file.documents.isEmpty, !hasDocuments {
+            report(Diagnostic(.error, "", at: start, "the file is empty"))
+            return nil
+        }
+        hasDocuments = true
+        return file
+    }
+
+    // MARK: Variables
+
+    /// Adds the variables of env files that `variables` does not set. A later file overrides an earlier one.
+    func variables(
+        _ variables: [String: String],
+        addingFiles paths: [String],
+        orDefaultIn directory: String,
+        for place: Located?
+    ) -> [String: String] {
+        // A directory named .env is usually a Python environment.
+        let defaults = [LexicalPath.absolute(".env", in: directory)].filter {
+            [.file, .other].contains(files.kind(of: $0))
+        }
+        var added: [String: String] = [:]
+        for path in paths.isEmpty ? defaults : paths {
+            for member in EnvFile.read(path, for: place, context: self, lookup: { variables[$0] }, earlier: added) {
+                added[member.name] = member.node.scalarText
+            }
+        }
+        return variables.merging(added) { first, _ in first }
+    }
+
+    /// Substitutes variables in all strings under a node, but not in keys. Strings with errors are left out.
+    func interpolate(_ place: Located, variables: [String: String]) -> JSONNode? {
+        switch place.node.value {
+        case .object: place.mapMembers { interpolate($1, variables: variables) }
+        case .array: place.mapItems { interpolate($0, variables: variables) }
+        case .string(let text): expand(text, at: place) { variables[$0] }.map { place.node.with(.string($0)) }
+        default: place.node
+        }
+    }
+
+    func expand(_ text: String, at place: Located, lookup: (String) -> String?) -> String? {
+        guard text.utf8.contains(UInt8(ascii: "$")) else { return text }
+        guard isUsable else { return nil }
+        var interpolator = Interpolator(limit: remainingSize)
+        defer {
+            for name in interpolator.unset where unsetVariables[name] == nil {
+                unsetVariables[name] = place.node.offset
+            }
+        }
+        do {
+            let result = try interpolator.expand(text, lookup: lookup)
+            return charge(interpolator.size, at: place.node.offset) ? result : nil
+        } catch {
+            return charge(interpolator.size, at: place.node.offset) ? reject(place, error.description) : nil
+        }
+    }
+}
+
+extension JSONNode {
+    /// Roughly the number of bytes that the node takes in memory.
+    var approximateSize: Int {
+        switch value {
+        case .array(let elements): elements.reduce(64) { $0 + $1.approximateSize }
+        case .object(let members): members.reduce(64) { $0 + $1.name.utf8.count + $1.node.approximateSize }
+        default: 64 + (scalarText?.utf8.count ?? 0)
+        }
+    }
+}
