@@ -4,7 +4,7 @@ import StellarStorage
 import StellarStore
 import StellarSystem
 
-/// Deletes the rollout statuses and placement records that a later command has made obsolete.
+/// Deletes the rollout statuses and placement records that a later command has made obsolete, and unused files.
 ///
 /// Writes can arrive in any order. A node that received the deletion before the later command would briefly go back to an older
 /// state. So the node that ran the command deletes the records, and only after every node has that command.
@@ -31,9 +31,13 @@ struct RecordCollector {
             store.changes(in: Tables.apps), store.changes(in: Tables.rollouts), store.changes(in: Tables.placements),
             store.changes(in: Tables.confirmed), store.changes(in: Tables.history),
         ]
+        let files = FileCollector()
         await controller.run(on: feeds) {
             try await context.clock.sleep(for: Self.delay)
             try await correctHistory()
+            let expired = files.expired(in: store, now: context.clock.now)
+            if !expired.isEmpty { try await store.write(expired.map { StoreChange($0, nil) }, durability: .lazy) }
+            if files.isWaiting { controller.wake(after: FileCollector.checkInterval) }
             let hasSynced = store.hasSynced
             if try await !collect() || !hasSynced { controller.wake() }
         }

@@ -12,6 +12,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "cron": fuzzCron,
     "deframer": fuzzDeframer,
     "dns": fuzzDNS,
+    "files": fuzzFiles,
     "headers": fuzzHeaders,
     "http2": fuzzHTTP2,
     "keyring": fuzzKeyring,

@@ -116,6 +116,7 @@ private struct ServiceBlock {
         if let memory = service.resources.memory { limits.append("\(HumanSize.format(memory)) of memory") }
         if let pids = service.resources.pids { limits.append("\(pids) processes") }
         return block("Mounts", mounts) + block("Volumes", volumes)
+            + block("Files", service.files.map { $0.destination + ($0.readOnly ? " (read-only)" : "") })
             + block("Environment", service.process.env.map(masked))
             + block("Limits", limits)
     }

@@ -74,7 +74,11 @@ enum PlanTable {
         for (index, change) in plan.changes.enumerated() {
             if index == 0 || plan.changes[index - 1].name != change.name { changes += "\(change.name.singleLine):\n" }
             let values = [change.oldValue, change.newValue].map { $0.isEmpty ? "(not set)" : $0 }
-            changes += "  \("\(change.field): \(values[0]) → \(values[1])".singleLine)\n"
+            var summary = "\(values[0]) → \(values[1])"
+            if change.field.hasPrefix("files[") {
+                summary = change.oldValue.isEmpty ? "added" : change.newValue.isEmpty ? "removed" : "changed"
+            }
+            changes += "  \("\(change.field): \(summary)".singleLine)\n"
         }
         var downtime = plan.downtime.map { "Downtime for \($0.name): \($0.reason).".singleLine + "\n" }.joined()
         if downtime.isEmpty,

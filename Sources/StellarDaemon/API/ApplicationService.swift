@@ -34,7 +34,7 @@ struct ApplicationService: Sendable {
                 // Clients of the original give up after a few seconds, so do not wait for readiness.
                 try await create(request, by: caller, waitsUntilReady: false, note: { _ in }, { _ in })
                 bus.announce(app: request.name, "create")
-            },
+            }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.delete, checkedBy: permissions) {
                 (request: ApplicationDeleteRequest, _) in
                 try await apps.commands.run(.delete(request.name)) { _ in }
@@ -70,7 +70,7 @@ struct ApplicationService: Sendable {
                     try await create(request, by: call.caller, waitsUntilReady: true, note: note, $0)
                 }
                 bus.announce(app: request.name, "create")
-            },
+            }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .serverStreaming(StellarMethods.Application.scaleStream) {
                 (request: ApplicationScaleRequest, writer, call) in
                 let replicas = Int(clamping: request.replicas)
@@ -124,7 +124,7 @@ struct ApplicationService: Sendable {
         [
             .unary(StellarMethods.Application.plan) { (request: ApplicationPlanRequest, _) in
                 try await apps.plan(request)
-            },
+            }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()
                 response.lines = try await view.why(request.name)
@@ -166,6 +166,7 @@ struct ApplicationService: Sendable {
         }
         try await apps.commands.run(
             command,
+            files: request.uploadedFiles(),
             allowsEmptyVolumes: request.allowEmptyVolumes,
             waitsUntilReady: waitsUntilReady,
             progress

@@ -10,6 +10,7 @@ extension Orchestrator {
         let nodes = await context.nodes()
         let preview = try await commands.dryRun(
             AppCommand(request),
+            files: request.create.uploadedFiles(),
             allowsEmptyVolumes: request.create.allowEmptyVolumes
         )
         let app = (preview.after ?? preview.before)?.app.name ?? ""

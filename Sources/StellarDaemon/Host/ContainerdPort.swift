@@ -5,6 +5,7 @@ import StellarCore
 import StellarNet
 import StellarRuntime
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 /// containerd, through ``ContainerRuntime``.
@@ -24,6 +25,9 @@ struct ContainerdPort: RuntimePort {
     var stateDirectory: String
     /// The directory with this node's volumes.
     var volumes: String
+    /// Has the content of the services' files.
+    var store: any StorePort
+    var clock: HostClock
     let reservations = DataReservations()
 
     func waitForPendingWork() async throws {
@@ -96,6 +100,10 @@ struct ContainerdPort: RuntimePort {
         )
         specification.userNamespace = ContainerNetwork.userNamespacePath(beside: namespace)
         specification.volumeOwner = slot.volumeOwner
+        for (index, file) in slot.service.files.enumerated() {
+            let tree = try await store.content(of: file, app: slot.id.app, clock: clock)
+            specification.files.append(ContainerFile(file, tree: tree, path: "\(files.copies)/\(index)"))
+        }
         try await runtime.create(specification)
     }
 

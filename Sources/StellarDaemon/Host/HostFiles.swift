@@ -4,6 +4,7 @@ import StellarAgent
 import StellarCore
 import StellarLogs
 import StellarNet
+import StellarRuntime
 import StellarState
 import StellarSystem
 
@@ -50,6 +51,7 @@ struct HostFiles: FilesPort {
         // An id names a directory here; one that could leave it never had one.
         guard !id.hasSlash, id != ".", id != "..", !id.isEmpty else { return }
         let (directory, ended) = ("\(containers)/\(id)", ended)
+        try await ContainerFile.remove([SlotFiles(directory: directory).copies])
         try await NIOThreadPool.singleton.runIfActive {
             EndedLogs(directory: ended).take(id, from: directory)
             try Disk.removeDirectory(directory)

@@ -33,7 +33,7 @@ struct RuntimeArea: Sendable {
         )
         context.resources.add { await runtime.close() }
         let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
-        let port = port(context, runtime: runtime, volumes: volumes)
+        let port = port(context, runtime: runtime, volumes: volumes, store: disk.store)
         let guards = ContainerGuards(context, disk, network.network, cache)
         let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: volumes.freezer)
         let plane = controlPlane(
@@ -96,7 +96,8 @@ struct RuntimeArea: Sendable {
     private static func port(
         _ context: DaemonContext,
         runtime: ContainerRuntime,
-        volumes: HostVolumes
+        volumes: HostVolumes,
+        store: ReplicatedStore
     ) -> ContainerdPort {
         let configuration = context.configuration
         var pullOptions = PullOptions()
@@ -109,7 +110,9 @@ struct RuntimeArea: Sendable {
             allowedRuntimes: configuration.allowedRuntimes,
             policy: context.privilegePolicy,
             stateDirectory: configuration.stateDirectory,
-            volumes: volumes.folders.directory
+            volumes: volumes.folders.directory,
+            store: store,
+            clock: context.clock
         )
     }
 

@@ -31,6 +31,7 @@ package struct CommandRunner: Sendable {
     /// new app is deleted again if none of its replicas started.
     ///
     /// - Parameters:
+    ///   - files: the content of the spec's files, by digest. Content that the app already has may be left out.
     ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
     ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
@@ -38,6 +39,7 @@ package struct CommandRunner: Sendable {
     @discardableResult
     package func run(
         _ command: AppCommand,
+        files: [String: [UInt8]] = [:],
         allowsEmptyVolumes: Bool = false,
         waitsUntilReady: Bool = true,
         _ progress: @escaping ProgressHandler
@@ -58,6 +60,10 @@ package struct CommandRunner: Sendable {
             let result: (write: AppVersion.Write?, readiness: ReadinessWait?) = try await context.withApp(command.app) {
                 try checks.checkAccess(for: command)
                 if let spec = command.spec(given: cache.apps[command.app]) { try await checks.checkConflicts(of: spec) }
+                if let spec = command.newSpec {
+                    try await AppFiles(app: spec.name, store: context.store)
+                        .save(for: spec, uploads: files, clock: context.clock)
+                }
                 switch command {
                 case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
                 case .delete: return (try await delete(command, progress), nil)
@@ -80,9 +86,13 @@ package struct CommandRunner: Sendable {
     /// Computes the app's state before and after a command, without changing anything.
     package func dryRun(
         _ command: AppCommand,
+        files: [String: [UInt8]] = [:],
         allowsEmptyVolumes: Bool = false
     ) async throws -> CommandPreview {
         let current = await latest(command.app)
+        if let spec = command.newSpec {
+            try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
+        }
         let known = current?.images ?? [:]
         // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.
         let digests = try? await images.digests(of: command.imagesToResolve(in: current), in: command.app) { _ in }

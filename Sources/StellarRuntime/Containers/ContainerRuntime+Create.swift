@@ -25,10 +25,12 @@ extension ContainerRuntime {
         let configured = clock.now
 
         let isMapped = service.userNamespace == .auto
-        if isMapped {
-            // The layers of a snapshot with new owners cannot be read without a mount, so no earlier attempt is continued.
+        if isMapped || !specification.files.isEmpty {
+            // Start over after an interrupted attempt: its files may be incomplete, and the layers of a snapshot with new
+            // owners cannot be read without a mount.
             if let present = try await ifPresent({ try await self.record(id) }), Self.isOurs(present.labels) { return }
             await removeUnrecorded(id, snapshotter: service.snapshotter)
+            try await ContainerFile.remove(specification.files.map(\.path))
         }
         let parent = image.chainID?.description ?? ""
         async let snapshot = prepareSnapshot(
@@ -192,6 +194,29 @@ extension ContainerRuntime {
         }
     }
 
+    /// Writes the container's files and returns their mounts.
+    private func files(
+        _ specification: ContainerSpecification,
+        user: ImageUser,
+        mapping: UserMapping?,
+        volumes: [StellarCore.Mount]
+    ) async throws -> [StellarCore.Mount] {
+        let mounts = specification.files.map(\.mount)
+        let all = specification.service.mounts + volumes + mounts
+        // Inner files come first, so that a directory can tell whether their mount points are files or directories.
+        let files = specification.files.sorted {
+            $0.settings.destination.pathParts.count > $1.settings.destination.pathParts.count
+        }
+        for file in files {
+            try await NIOThreadPool.singleton.runIfActive {
+                try self.specified(specification) { () throws(SpecError) in
+                    try file.write(user: user, mapping: mapping, others: all)
+                }
+            }
+        }
+        return mounts
+    }
+
     private func specified<Value>(
         _ specification: ContainerSpecification,
         _ body: () throws(SpecError) -> Value
@@ -203,7 +228,7 @@ extension ContainerRuntime {
         }
     }
 
-    /// The OCI specification in its stored form. Also prepares the volumes and the sources of bind mounts.
+    /// The OCI specification in its stored form. Also prepares the volumes, the files and the sources of bind mounts.
     private func encodedSpecification(
         _ specification: ContainerSpecification,
         image: ImageConfiguration,
@@ -245,7 +270,8 @@ extension ContainerRuntime {
             devices: devices.devices,
             deviceRules: devices.rules
         )
-        input.service.mounts += volumes
+        input.service.mounts +=
+            volumes + (try await files(specification, user: user, mapping: mapping, volumes: volumes))
         var made = try specified(specification) { [input] () throws(SpecError) in try OCISpecification.make(input) }
         if let mapping { made.map(mapping, path: specification.userNamespace) }
         made.hostname = specification.hostname

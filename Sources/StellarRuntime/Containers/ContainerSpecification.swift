@@ -25,6 +25,8 @@ package struct ContainerSpecification: Sendable, Hashable {
     package var volumes: String?
     /// The replica whose volumes the container mounts, if that is not the container itself.
     package var volumeOwner: ContainerID?
+    /// The files that are written for the container and mounted into it.
+    package var files: [ContainerFile] = []
     /// Labels of the container. One under `stellar.io/` marks it as Stellar's, see
     /// ``ContainerRuntime/sweep(keeping:)``.
     package var labels: [String: String]

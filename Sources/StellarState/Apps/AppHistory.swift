@@ -133,7 +133,14 @@ extension DesiredApp {
     }
 
     private static func fields(of new: Service, since old: Service) -> [String] {
-        new.changedFields(since: old).map { $0 == "image" ? "image \(short(old.image)) → \(short(new.image))" : $0 }
+        let files = Set(Set(new.files).symmetricDifference(old.files).map(\.destination)).sorted()
+        return new.changedFields(since: old).map { field in
+            switch field {
+            case "image": "image \(short(old.image)) → \(short(new.image))"
+            case "files" where (1...3).contains(files.count): files.map { "file \($0)" }.joined(separator: ", ")
+            default: field
+            }
+        }
     }
 
     /// An image name without Docker Hub's default prefix.

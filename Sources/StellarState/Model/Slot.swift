@@ -136,6 +136,8 @@ package struct SlotFiles: Sendable, Hashable {
     package var hosts: String
     package var hostname: String
     package var resolvConf: String
+    /// The directory with the container's copies of the service's `files`.
+    package var copies: String
 
     /// Builds the paths of a container's files inside `directory`, the container's own directory on the host.
     package init(directory: String) {
@@ -143,5 +145,6 @@ package struct SlotFiles: Sendable, Hashable {
         hosts = "\(directory)/hosts"
         hostname = "\(directory)/hostname"
         resolvConf = "\(directory)/resolv.conf"
+        copies = "\(directory)/files"
     }
 }

@@ -13,7 +13,7 @@ package enum Tables {
     /// The layouts of all tables. Client writes through the Datastore API, backup restores and `sctl cluster forget` look up
     /// each table's owner and restore policy here.
     package static let all: [TableLayout] = [
-        apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout,
+        apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout, files.layout,
         pendingCommands(of: Never.self).layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         replicas.layout, jobRuns.layout,
@@ -59,6 +59,13 @@ package enum Tables {
         bucket: StoreBucket.history,
         codec: .json,
         restore: .replace
+    )
+    /// Uploaded files, by app and upload. The digest is in the value, because it would confirm a guess of the content.
+    package static let files = Table<NestedKey<String>, StoredFile>(
+        "app files",
+        bucket: StoreBucket.files,
+        codec: StoredFile.codec,
+        restore: .addMissing
     )
 
     /// The commands that are still pulling images, by node and app. The value type is a parameter because it is defined in

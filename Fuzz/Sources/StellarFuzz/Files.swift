@@ -1,0 +1,14 @@
+@testable import StellarCore
+
+@Sendable func fuzzFiles(_ input: [UInt8]) {
+    guard let tree = FileTree(encoded: input) else { return }
+    require(tree.encoded == input, "a tree has only one encoding")
+    func checkNames(in tree: FileTree) {
+        guard case .directory(_, let entries) = tree else { return }
+        for entry in entries {
+            require(entry.name.pathParts == [entry.name] && entry.name != "..", "a name stays in its directory")
+            checkNames(in: entry.tree)
+        }
+    }
+    checkNames(in: tree)
+}

@@ -1,0 +1,179 @@
+import StellarAPI
+import StellarCore
+import StellarPlatform
+
+/// Reads the `source` of each entry of `files` in an app's document, and replaces it with the `digest` of its content.
+struct FileUploads {
+    struct Problem: Error {
+        var offset: Int
+        /// The path of the field in the document.
+        var path: String
+        var message: String
+    }
+
+    /// The content for the request's `files`.
+    private(set) var uploads: [Data] = []
+    private(set) var notes: [String] = []
+    private(set) var errors: [Problem] = []
+
+    private let directory: String
+    /// The digest of each source that has been read, by absolute path.
+    private var digests: [String: String] = [:]
+
+    /// Resolves the files in `document`. Malformed entries are left for the decoder to report.
+    ///
+    /// - Parameter directory: The absolute path of the project directory.
+    init(resolving document: inout JSONNode, in directory: String) {
+        self.directory = directory
+        document.updateElements(of: "services") { serviceIndex, service in
+            service.updateElements(of: "files") { index, file in
+                resolve(&file, path: "services[\(serviceIndex)].files[\(index)]")
+            }
+        }
+    }
+
+    private mutating func resolve(_ file: inout JSONNode, path: String) {
+        guard case .object(var members)? = ServiceFile.longForm(of: file)?.value,
+            !members.contains(where: { ["content", "digest"].contains($0.name.lowercased()) }),
+            let index = members.firstIndex(where: { $0.name.lowercased() == "source" }),
+            case .string(let source) = members[index].node.value, !source.isEmpty, !source.utf8.contains(0)
+        else { return }
+        do {
+            members[index].node.value = .string(try digest(of: source))
+            members[index].name = "digest"
+            file.value = .object(members)
+        } catch {
+            errors.append(Problem(offset: members[index].node.offset, path: path, message: error.message))
+        }
+    }
+
+    private mutating func digest(of source: String) throws(TreeReader.Problem) -> String {
+        let path = Self.normalized(source.isAbsolutePath ? source : "\(directory)/\(source)")
+        if let digest = digests[path] { return digest }
+        var reader = TreeReader(source: source, roots: [try TreeReader.realPath(directory, shownAs: directory)])
+        if !(reader.roots + [Self.normalized(directory)]).contains(where: { path.isPath(atOrBelow: $0) }) {
+            let outside = try TreeReader.realPath(path, shownAs: source)
+            reader.roots.append(outside)
+            notes.append("uploading \(outside), which is outside the project directory")
+        }
+        let bytes = try reader.tree(at: path, shownAs: source).encoded
+        let digest = FileTree.digest(of: bytes)
+        if !digests.values.contains(digest) {
+            guard uploads.reduce(bytes.count, { $0 + $1.count }) <= FileTree.maximumSizePerApp else {
+                throw .overLimit("with \(source), the app has more than \(FileTree.maximumSizePerApp / 1_000_000) MB")
+            }
+            uploads.append(Data(bytes))
+        }
+        digests[path] = digest
+        return digest
+    }
+
+    /// Removes `.` and `..` from an absolute path, without looking at the file system.
+    private static func normalized(_ path: String) -> String {
+        var parts: [String] = []
+        for part in path.pathParts {
+            if part == ".." { _ = parts.popLast() } else { parts.append(part) }
+        }
+        return "/" + parts.joined(separator: "/")
+    }
+}
+
+/// Reads one source. Symbolic links are replaced with copies of their targets.
+private struct TreeReader {
+    struct Problem: Error {
+        var message: String
+
+        static func overLimit(_ text: String) -> Self {
+            Self(
+                message: "\(text), the limit for deployed files; put the files into the image, or use a volume and "
+                    + "fill it with `sctl volumes restore`"
+            )
+        }
+
+        static func unreadable(_ name: String, reason: String = String(cString: strerror(errno))) -> Self {
+            Self(message: "cannot read \(name): \(reason)")
+        }
+    }
+
+    /// The source as the user wrote it.
+    let source: String
+    /// The real paths that a link may point into.
+    var roots: [String]
+    var size = 0
+    var entryCount = 0
+
+    static func realPath(_ path: String, shownAs name: String) throws(Problem) -> String {
+        guard let resolved = realpath(path, nil) else { throw .unreadable(name) }
+        defer { free(resolved) }
+        return String(cString: resolved)
+    }
+
+    /// - Parameter parents: The real paths of the directories that are being read.
+    mutating func tree(at path: String, shownAs name: String, parents: [String] = []) throws(Problem) -> FileTree {
+        let path = try Self.realPath(path, shownAs: name)
+        guard roots.contains(where: { path.isPath(atOrBelow: $0) }) else {
+            throw Problem(
+                message: "\(name) leads through a symbolic link to \(path), outside the project directory; copy it "
+                    + "into the project, or use that path as the source"
+            )
+        }
+        guard !parents.contains(path) else { throw .unreadable(name, reason: "its symbolic links form a loop") }
+        guard parents.count <= FileTree.maximumDepth else {
+            throw .overLimit("\(source) has more than \(FileTree.maximumDepth) levels")
+        }
+        var status = stat()
+        guard stat(path, &status) == 0 else { throw .unreadable(name) }
+        let mode = UInt16(status.st_mode & 0o777)
+        try addSize(FileTree.file(mode: mode, bytes: []).encoded.count)
+        if status.st_mode & S_IFMT == S_IFREG {
+            try addSize(Int(status.st_size))
+            do {
+                return .file(mode: mode, bytes: try FileBytes.read(path, limit: Int(status.st_size)))
+            } catch {
+                throw .unreadable(name, reason: error.description)
+            }
+        }
+        guard status.st_mode & S_IFMT == S_IFDIR else {
+            throw .unreadable(name, reason: "it is not a regular file or a directory")
+        }
+        guard let names = try? FileManager.default.contentsOfDirectory(atPath: path) else {
+            throw .unreadable(name, reason: "the directory cannot be listed")
+        }
+        entryCount += names.count
+        guard entryCount <= FileTree.maximumEntries else {
+            throw .overLimit("\(source) has more than \(FileTree.maximumEntries) entries")
+        }
+        var entries: [FileTree.Entry] = []
+        for child in names.sorted() {
+            try addSize(1 + child.utf8.count)
+            let tree = try tree(at: "\(path)/\(child)", shownAs: "\(name)/\(child)", parents: parents + [path])
+            entries.append(FileTree.Entry(name: child, tree: tree))
+        }
+        return .directory(mode: mode, entries: entries)
+    }
+
+    /// Counts bytes of the encoded tree.
+    private mutating func addSize(_ bytes: Int) throws(Problem) {
+        guard bytes <= FileTree.maximumSize - size else {
+            throw .overLimit("\(source) has more than \(FileTree.maximumSize / 1_000_000) MB")
+        }
+        size += bytes
+    }
+}
+
+extension String {
+    fileprivate func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
+}
+
+extension JSONNode {
+    /// Changes each element of the list `name`, if this is an object that has such a list.
+    fileprivate mutating func updateElements(of name: String, _ update: (Int, inout JSONNode) -> Void) {
+        guard case .object(var members) = value,
+            let member = members.firstIndex(where: { $0.name.lowercased() == name }),
+            case .array(var elements) = members[member].node.value
+        else { return }
+        for index in elements.indices { update(index, &elements[index]) }
+        members[member].node.value = .array(elements)
+        value = .object(members)
+    }
+}
