@@ -85,7 +85,15 @@ struct AppFileInput {
             throw Failure("cannot read \(name): \(error)", status: .badAppFile)
         }
         do throws(AppFileErrors) {
-            return ApplicationCreateRequest(try AppSpec(file: bytes, parsed: document(in: bytes)))
+            var document = try document(in: bytes)
+            let files = FileUploads(resolving: &document, in: FileUploads.projectDirectory(of: path))
+            var reader = DocumentReader()
+            for error in files.errors { reader.report(error.path, at: error.offset, error.message) }
+            var request = ApplicationCreateRequest(try AppSpec(file: bytes, parsed: document))
+            guard files.errors.isEmpty else { throw AppFileErrors(reader.errors(in: bytes)) }
+            for note in files.notes { console.note(note.singleLine) }
+            request.files = files.uploads
+            return request
         } catch {
             let messages = error.errors.map { error in
                 let position = [error.line, error.column].compactMap { $0 }.map { ":\($0)" }.joined()
