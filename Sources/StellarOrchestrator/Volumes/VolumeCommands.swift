@@ -67,7 +67,8 @@ package struct VolumeCommands: Sendable {
         let volumes = group.map(\.volume)
         let app = volumes[0].app
         let desired = context.cache.current.apps[app]
-        try desired?.checkNoRollout()
+        // A move would make a running rollout fail. A paused one may be waiting for exactly this move.
+        if desired?.rollout?.state != .paused { try desired?.checkNoRollout() }
         let slots = desired?.slots(using: volumes) ?? []
         if let slot = slots.first(where: \.service.isGlobal) {
             throw AppError(

@@ -112,8 +112,8 @@ struct CommandLedger {
                 // Compare only images, because `sctl rollback` keeps the app's current replica counts.
                 if isBack { return desired.app.services.map(\.image) == app.services.map(\.image) }
                 return desired.app.services.map(Shape.init) == app.services.map(Shape.init)
-            // A failed create deletes the app again if none of its replicas ever ran.
-            case (.create, nil): return self.version == nil
+            // A failed create deletes the app again if none of its replicas ever ran. So can one that runs again.
+            case (.create, nil): return self.version == nil || mayRepeat
             case (.scale(let service, let replicas), let desired?):
                 return desired.app.service(named: service)?.replicas == replicas
             case (.rollout(let change), let desired?): return desired.command == "rollout \(change)"

@@ -281,6 +281,20 @@ struct VolumeSafetyTests {
         }
     }
 
+    @Test func aVolumeCanMoveWhileARolloutIsPaused() async throws {
+        try await DatabaseCluster.with { test in
+            let broken = DatabaseCluster.shop { service in
+                service.process.args = ["db", "exit", "1", "after", "3"]
+                service.update.minHealthyTime = .seconds(10)
+                service.update.onFailure = .pause
+            }
+            test.deploy(broken, refusal: "is paused")
+            test.attempt { _ = try await $0.volumes.move("shop.data", to: "n1") { _ in } }
+            test.run(.rollout("shop", .undo))
+            test.expect(test.running, ["shop.db.0 on n1"])
+        }
+    }
+
     @Test func aDeployDoesNotSwitchToAnotherExistingVolume() async throws {
         try await DatabaseCluster.with { test in
             test.run { _ = try await $0.volumes.create("shop.leftover", on: "n0") }
