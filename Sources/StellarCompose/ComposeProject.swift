@@ -59,6 +59,26 @@ package struct SourceMap: Sendable {
         return start
     }
 
+    /// All files as one text, separated by line breaks.
+    package var text: [UInt8] { Array(files.map(\.bytes).joined(separator: [UInt8(ascii: "\n")])) }
+
+    /// The offset of a line and column of ``text``.
+    package func offset(line: Int, column: Int) -> Int {
+        let lines = text.split(
+            separator: UInt8(ascii: "\n"),
+            maxSplits: max(line - 1, 0),
+            omittingEmptySubsequences: false
+        )
+        guard let rest = lines.last else { return 0 }
+        return rest.indices.lazy.filter { rest[$0] & 0xC0 != 0x80 }.dropFirst(max(column - 1, 0)).first ?? rest.endIndex
+    }
+
+    /// A diagnostic as `file:line:column: path: message`. One without a position names the first file.
+    package func describe(_ diagnostic: Diagnostic) -> String {
+        let place = diagnostic.offset.map(position(of:)) ?? files.first?.name ?? ""
+        return [place, diagnostic.path, diagnostic.message].filter { !$0.isEmpty }.joined(separator: ": ")
+    }
+
     /// The position of an offset, as `file:line:column`. Lines and columns count from 1.
     package func position(of offset: Int) -> String {
         guard let file = files.last(where: { $0.start <= offset }) else { return "" }

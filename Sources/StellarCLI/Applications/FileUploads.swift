@@ -32,12 +32,6 @@ struct FileUploads {
         }
     }
 
-    /// The absolute path of the directory that contains an app file. For stdin (`-`), it is the working directory.
-    static func projectDirectory(of file: String) -> String {
-        let path = file.isAbsolutePath ? file : "\(FileManager.default.currentDirectoryPath)/\(file)"
-        return "/" + path.pathParts.dropLast().joined(separator: "/")
-    }
-
     private mutating func resolve(_ file: inout JSONNode, path: String) {
         guard case .object(var members)? = ServiceFile.longForm(of: file)?.value,
             !members.contains(where: { ["content", "digest"].contains($0.name.lowercased()) }),

@@ -8,6 +8,7 @@ struct Sctl: AsyncParsableCommand {
         usage: "sctl [global options] <command> ...",
         discussion: """
             EXAMPLES:
+              sctl deploy                      Deploy compose.yaml from this directory
               sctl deploy -f shop.yaml         Deploy an app, or update it
               sctl ls                          List the apps
               sctl logs -f shop                Follow an app's logs
@@ -25,7 +26,7 @@ struct Sctl: AsyncParsableCommand {
                     TopLevelVerb<ApplicationsStop>.self, TopLevelVerb<ApplicationsStart>.self,
                     TopLevelVerb<ApplicationsHistory>.self, TopLevelVerb<ApplicationsRollback>.self,
                     TopLevelVerb<ApplicationsDelete>.self,
-                    JobsGroup.self, ApplicationsGroup.self,
+                    Convert.self, JobsGroup.self, ApplicationsGroup.self,
                 ]
             ),
             CommandGroup(

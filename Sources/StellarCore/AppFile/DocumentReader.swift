@@ -267,10 +267,10 @@ package struct DocumentReader {
 }
 
 /// Finds a known name for a misspelled one.
-enum Suggestion {
+package enum Suggestion {
     /// The known name with the fewest edits, if those are few for its length; else the only known name that has the
     /// given one as a word: `max_retries` for `retries`.
-    static func nearest(to name: String, in known: [String]) -> String? {
+    package static func nearest(to name: String, in known: [String]) -> String? {
         guard name.utf8.count <= 40 else { return nil }  // longer than any misspelled field name
         let best = known.map { (name: $0, distance: distance(Array(name.utf8), Array($0.lowercased().utf8))) }
             .min { $0.distance < $1.distance }

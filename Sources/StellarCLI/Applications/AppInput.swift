@@ -1,0 +1,199 @@
+import ArgumentParser
+import StellarAPI
+import StellarCompose
+import StellarCore
+import StellarPlatform
+import StellarYAML
+
+/// The options that say which compose project or app files to read.
+struct AppInput: ParsableArguments {
+    @Option(
+        name: [.long, .customShort("f")],
+        help: ArgumentHelp(
+            "A compose file or an app file; - is stdin. Several compose files are merged, and several app files are "
+                + "deployed in order. Default: compose.yaml and compose.override.yaml.",
+            valueName: "path"
+        ),
+        completion: .file(extensions: ["yaml", "yml", "json", "conf"])
+    )
+    var file: [String] = []
+
+    @Option(
+        name: [.long, .customShort("p")],
+        help: ArgumentHelp(
+            "The app's name. Default: the compose file's name field, or its directory.",
+            valueName: "name"
+        )
+    )
+    var projectName: String?
+
+    @Option(help: ArgumentHelp("Also include the services of this compose profile.", valueName: "name"))
+    var profile: [String] = []
+
+    @Option(
+        help: ArgumentHelp("Read the compose file's variables from this file instead of .env.", valueName: "path"),
+        completion: .file()
+    )
+    var envFile: [String] = []
+
+    /// Reads the compose project, or each app file. Warnings go to `console`.
+    ///
+    /// - Parameter volumes: returns the names of the volumes that an app has in the cluster.
+    /// - Throws: `Failure` with one message for each error.
+    func documents(console: Console, volumes: (String) async throws -> Set<String>) async throws -> [AppDocument] {
+        let files = LocalFiles(standardInput: file.contains("-") ? try read("-", console: console) : [])
+        var documents: [AppDocument] = []
+        for path in file {
+            let bytes = try path == "-" ? files.standardInput : read(path, console: console)
+            let document = Result { try AppDocument(appFile: bytes, at: path) }
+            let isNamedCompose = path.split(separator: "/").last?.contains("compose") == true
+            if documents.isEmpty, (try? document.get().isCompose) ?? isNamedCompose { break }
+            documents.append(try document.get())
+        }
+        guard !documents.isEmpty else { return [try await project(files, console: console, volumes: volumes)] }
+        guard projectName == nil, profile.isEmpty, envFile.isEmpty else {
+            throw Failure("-p, --profile and --env-file apply only to compose files, and \(file[0]) is an app file")
+        }
+        return documents
+    }
+
+    private func read(_ path: String, console: Console) throws -> [UInt8] {
+        let limit = 2 * AppFile.maximumSize
+        do {
+            return try path == "-" ? console.readIn(limit) : FileBytes.read(path, limit: limit)
+        } catch {
+            throw Failure("cannot read \(path == "-" ? "stdin" : path): \(error)", status: .badAppFile)
+        }
+    }
+
+    private func project(
+        _ files: LocalFiles,
+        console: Console,
+        volumes: (String) async throws -> Set<String>
+    ) async throws -> AppDocument {
+        var loader = ComposeLoader(
+            workingDirectory: FileManager.default.currentDirectoryPath,
+            environment: ProcessInfo.processInfo.environment,
+            files: files
+        )
+        loader.paths = file
+        loader.projectName = projectName
+        loader.profiles = profile
+        loader.envFiles = envFile
+        let project = loader.load()
+        var translation = ComposeTranslation(project, files: files)
+        if translation.shipsDirectories, Name.problem(with: translation.name) == nil {
+            translation = ComposeTranslation(
+                project,
+                files: files,
+                existingVolumes: try await volumes(translation.name)
+            )
+        }
+        let messages = Dictionary(grouping: translation.diagnostics, by: \.severity)
+        if let errors = messages[.error] { throw Failure(errors.map(project.sources.describe), status: .badAppFile) }
+        for warning in messages[.warning] ?? [] {
+            console.note("warning: \(project.sources.describe(warning))".singleLine)
+        }
+        if let ignored = messages[.ignored] {
+            console.note(
+                "Ignored, no action needed: \(Set(ignored.map(\.message)).sorted().joined(separator: ", "))".singleLine
+            )
+        }
+        return AppDocument(
+            root: translation.document,
+            directory: project.directory,
+            sources: project.sources,
+            environment: project.environment
+        )
+    }
+}
+
+/// An app file that has been parsed or translated from a compose project, but not yet validated.
+struct AppDocument {
+    var root: JSONNode
+    /// The absolute path of the directory where relative paths start.
+    var directory: String
+    var sources: SourceMap
+    /// The variables that a secret can come from.
+    var environment = ProcessInfo.processInfo.environment
+
+    /// Converts the document to a deploy request.
+    ///
+    /// - Throws: `Failure` with one message for each error.
+    func request(console: Console) throws -> ApplicationCreateRequest {
+        var resolved = self
+        let files = FileUploads(resolving: &resolved.root, in: directory)
+        var request = ApplicationCreateRequest(try resolved.validated())
+        let errors = files.errors.map { Diagnostic(.error, $0.path, at: $0.offset, $0.message) }
+        guard errors.isEmpty else { throw Failure(errors.map(sources.describe), status: .badAppFile) }
+        for note in files.notes { console.note(note.singleLine) }
+        request.files = files.uploads
+        return request
+    }
+
+    func validated() throws -> AppSpec {
+        do {
+            return try AppSpec(file: sources.text, parsed: root)
+        } catch {
+            throw Self.failure(error, in: sources)
+        }
+    }
+
+    /// Whether the document is a compose file, whose services are a mapping instead of a list.
+    fileprivate var isCompose: Bool {
+        guard case .object(let members) = root.value else { return false }
+        return members.contains { member in
+            if case .object = member.node.value { member.name == "services" } else { member.name == "include" }
+        }
+    }
+
+    private static func failure(_ errors: AppFileErrors, in sources: SourceMap) -> Failure {
+        let diagnostics = errors.errors.map { error in
+            let offset = error.line.map { sources.offset(line: $0, column: error.column ?? 1) }
+            return Diagnostic(.error, error.path, at: offset, error.message)
+        }
+        return Failure(diagnostics.map(sources.describe), status: .badAppFile)
+    }
+}
+
+extension AppDocument {
+    /// Parses YAML or JSON. The extension decides which; without a known one, text that starts with a bracket is JSON.
+    fileprivate init(appFile bytes: [UInt8], at path: String) throws {
+        var sources = SourceMap()
+        _ = sources.add(path == "-" ? "stdin" : path, bytes)
+        let first = bytes.first { !"\u{FEFF} \t\r\n".utf8.contains($0) }
+        let hasBracket = first == UInt8(ascii: "{") || first == UInt8(ascii: "[")
+        let isJSON = path.hasSuffix(".json") || hasBracket && !path.hasSuffix(".yaml") && !path.hasSuffix(".yml")
+        let absolute = path.hasPrefix("/") ? path : "\(FileManager.default.currentDirectoryPath)/\(path)"
+        do throws(JSONSyntaxError) {
+            let limit = AppFile.maximumSize
+            self.init(
+                root: try isJSON
+                    ? JSONReader.read(bytes, maximumSize: limit) : YAMLReader.read(bytes, maximumSize: limit),
+                directory: "/" + absolute.split(separator: "/").dropLast().joined(separator: "/"),
+                sources: sources
+            )
+        } catch {
+            throw Self.failure(AppFileErrors(error, in: bytes), in: sources)
+        }
+    }
+}
+
+/// This machine's files. The path `-` is stdin.
+private struct LocalFiles: ProjectFiles {
+    var standardInput: [UInt8]
+
+    func kind(of path: String) -> ProjectFileKind? {
+        var status = stat()
+        guard stat(path, &status) == 0 else { return nil }
+        guard status.st_mode & S_IFMT == S_IFDIR else { return status.st_mode & S_IFMT == S_IFREG ? .file : .other }
+        // Git cannot store an empty directory, so projects put one of these files into it.
+        let placeholders: Set = [".gitkeep", ".keep", ".gitignore"]
+        let names = try? FileManager.default.contentsOfDirectory(atPath: path)
+        return names.map(placeholders.isSuperset(of:)) == true ? .emptyDirectory : .directory
+    }
+
+    func read(_ path: String, limit: Int) throws -> [UInt8] {
+        try path == "-" ? standardInput : FileBytes.read(path, limit: limit)
+    }
+}

@@ -1,0 +1,28 @@
+import ArgumentParser
+import StellarCore
+
+struct Convert: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "convert",
+        abstract: "Check a compose file, and print it as a Stellar app file.",
+        usage: "sctl [global options] convert [--file <path> ...] [options]",
+        discussion: """
+            Needs no cluster. 'sctl deploy' does the same conversion, so you need to save the output only if you want to \
+            stop using the compose file. Variables are filled in, so the output may contain passwords.
+
+              sctl convert               check compose.yaml in this directory
+              sctl convert > shop.yaml   save it as an app file
+              sctl convert -o json       print JSON instead of YAML
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var input: AppInput
+
+    func run() async throws {
+        for document in try await input.documents(console: console, volumes: { _ in [] }) {
+            let app = try JSONReader.read(Array(document.validated().text.utf8), maximumSize: .max)
+            console.writeOut(globals.output == .json ? app.text(indented: true) : YAML.text(app))
+        }
+    }
+}

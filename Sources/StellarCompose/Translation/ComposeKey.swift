@@ -1,0 +1,191 @@
+import StellarCore
+
+/// What Stellar does with one key of a compose service. The translator and the table in `Docs/Compose.md` both use ``all``.
+package struct ComposeKey: Sendable {
+    enum Support: Sendable {
+        case translated(@Sendable (inout ServiceTranslator, ComposeValue) -> Void)
+        /// The key needs no action from the user.
+        case ignored
+        /// The key has no effect, and the user gets the remark as a warning.
+        case warned
+        /// The key is an error, unless it has one of these values, which change nothing. The remark is the remedy.
+        case refused(unless: [String] = [])
+    }
+
+    let names: [String]
+    let support: Support
+    let remark: String
+
+    private init(_ names: String..., as support: Support, _ remark: String = "") {
+        self.names = names
+        self.support = support
+        self.remark = remark
+    }
+
+    private static func field(_ path: String, _ convert: any KeyPath<ComposeValue, JSONNode> & Sendable) -> Support {
+        .translated { $0.output.set(path, to: $1[keyPath: convert]) }
+    }
+
+    private static let sameName = Support.translated { $0.output.set($1.key, to: $1.asString) }
+    private static let sameFlag = Support.translated { $0.output.set($1.key, to: $1.asBool) }
+    private static let sameList = Support.translated { $0.output.set($1.key, to: $1.asStrings) }
+    /// The loader has applied the key, or the translator reads it together with another key.
+    private static let elsewhere = Support.translated { _, _ in }
+
+    static let all: [ComposeKey] = [
+        ComposeKey("image", "stop_signal", as: sameName),
+        ComposeKey(
+            "pull_policy",
+            as: .translated { $0.pullPolicy($1) },
+            "by default, each deploy looks up the tag again"
+        ),
+        ComposeKey("command", "entrypoint", as: elsewhere),
+        ComposeKey("environment", as: field("process.env", \.asAssignments), "values may contain `secret://NAME`"),
+        ComposeKey("env_file", "extends", "profiles", as: elsewhere),
+        ComposeKey("user", as: field("process.user", \.asString)),
+        ComposeKey("working_dir", as: field("process.workdir", \.asString)),
+        ComposeKey("labels", as: .translated { $0.labels($1) }, "Traefik labels have no effect; use `x-ports`"),
+        ComposeKey("init", "privileged", "read_only", "stdin_open", "tty", as: sameFlag),
+        ComposeKey("devices", "dns", "dns_search", "extra_hosts", "group_add", as: sameList),
+        ComposeKey("cap_add", as: field("capabilities.add", \.asStrings), "`NET_RAW` is not granted by default"),
+        ComposeKey("cap_drop", as: field("capabilities.drop", \.asStrings)),
+        ComposeKey(
+            "security_opt",
+            as: .translated { $0.securityOptions($1) },
+            "`no-new-privileges`; seccomp options are refused"
+        ),
+        ComposeKey("sysctls", as: field("sysctls", \.node)),
+        ComposeKey("ulimits", as: .translated { $0.ulimits($1) }),
+        ComposeKey("shm_size", as: .translated { $0.size("shm_size", $1) }),
+        ComposeKey(
+            "mem_limit",
+            as: .translated { $0.size("resources.memory", $1) },
+            "also reserves the memory on the node"
+        ),
+        ComposeKey("cpus", as: .translated { $0.limit("resources.cpu", $1) }),
+        ComposeKey("pids_limit", as: .translated { $0.limit("resources.pids", $1) }, "the default is 4096"),
+        ComposeKey("oom_score_adj", as: field("resources.oom_score_adj", \.asNumber)),
+        ComposeKey(
+            "runtime",
+            as: .translated { $0.runtime($1) },
+            "containerd runtimes, such as `io.containerd.runsc.v1`"
+        ),
+        ComposeKey("platform", as: .translated { $0.platform($1) }, "each node runs the image for its own CPU"),
+        ComposeKey("volumes", as: .translated { $0.mounts($1) }, "see [Volumes and files](#volumes-and-files)"),
+        ComposeKey("tmpfs", as: .translated { $0.tmpfs($1) }),
+        ComposeKey("configs", as: .translated { $0.configs($1) }, "from `file`, `content` or `environment`"),
+        ComposeKey("secrets", as: .translated { $0.secrets($1) }, "see [Secrets](Secrets.md)"),
+        ComposeKey("ports", as: .translated { $0.ports($1) }, "a port without a host port is not published"),
+        ComposeKey("network_mode", as: .translated { $0.networkMode($1) }, "`host`, `none` and `bridge`"),
+        ComposeKey("networks", as: .translated { $0.networks($1) }, "only `aliases`; all services share one network"),
+        ComposeKey(
+            "container_name",
+            as: .translated { $0.addAlias($1.text, at: $1) },
+            "becomes a DNS name of the service"
+        ),
+        ComposeKey("hostname", as: .translated { $0.hostname($1) }),
+        ComposeKey("links", as: elsewhere),
+        ComposeKey(
+            "depends_on",
+            as: .translated { $0.dependencies($1) },
+            "a service that must complete becomes a [job](Jobs.md)"
+        ),
+        ComposeKey("healthcheck", as: .translated { $0.healthCheck($1) }, "an unhealthy replica is restarted"),
+        ComposeKey("restart", as: .translated { $0.restart($1) }, "the default is `always`"),
+        ComposeKey("stop_grace_period", as: sameName),
+        ComposeKey("pre_start", as: .translated { $0.preStart($1) }, "with the service's own image, once per deploy"),
+        ComposeKey("logging", as: .translated { $0.logging($1) }, "`max-size` and `max-file`"),
+        ComposeKey("scale", as: field("replicas", \.asNumber)),
+        ComposeKey(
+            "deploy",
+            as: .translated { $0.deploy($1) },
+            "`mode`, `replicas`, `resources.limits`, `restart_policy`, `update_config` and `placement`"
+        ),
+        ComposeKey("triggers", as: .translated { $0.triggers($1) }, "in `x-jobs` and `jobs`: `manual` or `schedule`"),
+        ComposeKey("x-ports", as: .translated { $0.proxyPorts($1) }, "see [Serve it over HTTPS](#serve-it-over-https)"),
+        ComposeKey(
+            "x-machines",
+            as: field("placement_preference.node_ids", \.asStrings),
+            "the nodes that may run the service"
+        ),
+        ComposeKey("x-stellar", as: elsewhere, "any field of the [app file](AppFile.md)"),
+
+        ComposeKey("expose", as: .ignored, "other services reach all ports"),
+        ComposeKey(
+            "annotations",
+            "attach",
+            "develop",
+            "exclude_from_hc",
+            "isolation",
+            "pull_refresh_after",
+            as: .ignored
+        ),
+        ComposeKey(
+            "cpu_shares",
+            "mem_reservation",
+            "mem_swappiness",
+            "memswap_limit",
+            "oom_kill_disable",
+            as: .ignored,
+            "only limits apply"
+        ),
+        ComposeKey("domainname", as: .warned, "put the full name in `hostname`"),
+        ComposeKey("dns_opt", as: .warned, "containers use the default resolver options"),
+        ComposeKey("label_file", as: .warned, "move the labels to `labels`"),
+
+        ComposeKey("build", as: .refused(), "build the image, push it to a registry, and replace `build` with `image`"),
+        ComposeKey("volumes_from", as: .refused(), "mount the same named volumes in both services"),
+        ComposeKey("external_links", as: .refused(), "reach a service of another app as APP.SERVICE.stellar"),
+        ComposeKey("post_start", "pre_stop", as: .refused(), "use `pre_start`, or run the command from the entrypoint"),
+        ComposeKey(
+            "cpu_count",
+            "cpu_percent",
+            "cpu_period",
+            "cpu_quota",
+            "cpu_rt_period",
+            "cpu_rt_runtime",
+            "cpuset",
+            as: .refused(),
+            "limit the CPU with `cpus`"
+        ),
+        ComposeKey("gpus", "device_cgroup_rules", as: .refused(), "list the device files in `devices`"),
+        ComposeKey(
+            "cgroup",
+            "ipc",
+            "pid",
+            "uts",
+            as: .refused(unless: ["private", "shareable"]),
+            "each container has its own namespaces, so remove the key if the service can work without it"
+        ),
+        ComposeKey("userns_mode", as: .refused(unless: ["host"]), "use `userns` in `x-stellar`"),
+        ComposeKey(
+            "blkio_config",
+            "cgroup_parent",
+            "credential_spec",
+            "mac_address",
+            "models",
+            "provider",
+            "storage_opt",
+            "use_api_socket",
+            as: .refused(unless: ["false"]),
+            "remove the key if the service can work without it"
+        ),
+    ]
+
+    static let names = all.flatMap(\.names)
+
+    /// The support table, in Markdown.
+    package static var table: String {
+        let rows = all.map { key in
+            let support =
+                switch key.support {
+                case .translated: "supported"
+                case .ignored: "ignored"
+                case .warned: "ignored, with a warning"
+                case .refused: "refused"
+                }
+            return "| \(key.names.map { "`\($0)`" }.joined(separator: ", ")) | \(support) | \(key.remark) |\n"
+        }
+        return "| Key | Support | Notes |\n|---|---|---|\n" + rows.joined()
+    }
+}

@@ -1,0 +1,164 @@
+package import StellarCore
+
+/// A compose project as a Stellar app file. `Docs/Compose.md` describes the rules.
+package struct ComposeTranslation: Sendable {
+    /// The app's name, which is the project's name as a DNS label.
+    package let name: String
+    /// The app file. Its offsets point into the project's sources, and its relative paths start at the project directory.
+    package let document: JSONNode
+    /// The messages from loading, translating and validating. The app is usable only if none is an error.
+    package let diagnostics: [Diagnostic]
+    /// Whether a directory is shipped that would have become a volume if it were empty.
+    package let shipsDirectories: Bool
+
+    /// Translates a project.
+    ///
+    /// - Parameter existingVolumes: the names of the volumes that the app has in the cluster. A directory that was deployed
+    ///   as a volume remains one, even if it has content by now.
+    package init(_ project: ComposeProject, files: any ProjectFiles, existingVolumes: Set<String> = []) {
+        var translator = ProjectTranslator(project, files: files, existingVolumes: existingVolumes)
+        name = Name.suggestion(for: project.name)
+        guard !project.root.isNull else {
+            document = project.root
+            diagnostics = project.diagnostics
+            shipsDirectories = false
+            return
+        }
+        document = translator.translate(appName: name)
+        shipsDirectories = translator.shipsDirectories
+        var found = project.diagnostics + translator.diagnostics.all
+        do {
+            _ = try AppSpec(document, bytes: project.sources.text)
+        } catch {
+            found += translator.locate(error, unlessAmong: found, in: project.sources)
+        }
+        // An anchor that several services use would repeat its messages.
+        var seen: Set<String> = []
+        diagnostics = found.filter { seen.insert("\($0.offset ?? -1) \($0.message)").inserted }
+            .sorted { $0.offset ?? -1 < $1.offset ?? -1 }
+    }
+}
+
+extension JSONNode {
+    fileprivate var isNull: Bool { value == .null }
+}
+
+/// Translates the top level of a compose file, and holds what the services need to know about each other.
+struct ProjectTranslator {
+    let root: ComposeValue
+    let directory: String
+    let files: any ProjectFiles
+    let existingVolumes: Set<String>
+    /// The services and the jobs.
+    let services: [ComposeValue]
+    var diagnostics = Diagnostics()
+    var shipsDirectories = false
+    /// The compose name or path behind each volume name that has been given out.
+    var volumeSources: [String: String] = [:]
+    /// The service that each DNS name belongs to, by the name in lower case.
+    var nameOwners: [String: String] = [:]
+
+    init(_ project: ComposeProject, files: any ProjectFiles, existingVolumes: Set<String>) {
+        let root = ComposeValue(node: project.root, offset: project.root.offset)
+        self.root = root
+        directory = project.directory
+        self.files = files
+        self.existingVolumes = existingVolumes
+        services = ["services", "jobs", "x-jobs"].flatMap { root[$0]?.entries ?? [] }
+    }
+
+    mutating func translate(appName: String) -> JSONNode {
+        diagnostics.check(
+            root,
+            reads: ["name", "services", "volumes", "networks", "secrets", "configs", "jobs", "x-jobs", "x-stellar"],
+            ignores: ["version"]
+        )
+        for service in services {
+            for name in Set([service.key.lowercased(), Name.suggestion(for: service.key)]) {
+                guard let other = nameOwners.updateValue(service.key, forKey: name) else { continue }
+                diagnostics.refuse(service, "has the same name in Stellar as \(quoted(other)); rename one of them")
+            }
+        }
+        var app = root.with(["name": root.with(appName), "services": root.with(.array([]))])
+        for service in services {
+            var translator = ServiceTranslator(service, in: self)
+            app.append(translator.translate(), to: "services")
+            self = translator.project
+        }
+        checkNetworks()
+        for secret in root["secrets"]?.entries ?? [] {
+            guard let source = source(ofSecret: secret) else { continue }
+            app.merge(secret.with(["secrets": secret.with([secret.key: source])]))
+        }
+        if let native = root["x-stellar"] { app.merge(native.node) }
+        return app
+    }
+
+    /// Where a secret's value comes from; nil if the user sets it with `sctl secrets set`, or if no service uses it.
+    private mutating func source(ofSecret secret: ComposeValue) -> JSONNode? {
+        diagnostics.check(
+            secret,
+            reads: ["file", "environment", "external", "name", "x-generate"],
+            ignores: ["labels"]
+        )
+        let isUsed = services.contains { service in
+            service["secrets"]?.items.contains { $0["source"]?.text == secret.key } == true
+                || service.node.text(indented: false).contains("secret://\(secret.key)")
+        }
+        guard isUsed else {
+            diagnostics.ignore(secret, as: "unused secrets")
+            return nil
+        }
+        if secret["x-generate"]?.flag == true { return secret.with(["generate": secret.with(.bool(true))]) }
+        if let file = secret["file"] { return secret.with(["file": file.node]) }
+        return secret["environment"].map { secret.with(["environment": $0.node]) }
+    }
+
+    /// All services of an app share one network, so this warns if the file relies on keeping them apart.
+    private mutating func checkNetworks() {
+        for network in root["networks"]?.entries ?? [] {
+            diagnostics.ignore(network, as: "networks")
+            if let key = network["internal"], key.flag == true {
+                diagnostics.warn(key, "is not enforced: services on this network can reach the internet")
+            }
+            if let key = network["external"], key.flag != false {
+                diagnostics.warn(key, "is not needed: reach a service of another app by the name APP.SERVICE.stellar")
+            }
+            if let driver = network["driver"], !["bridge", "overlay"].contains(driver.text) {
+                diagnostics.refuse(driver, "is not supported; remove it and publish ports, or use network_mode: host")
+            }
+        }
+        let memberships = services.filter { $0["network_mode"] == nil }.map { service in
+            (service.key, Set(service["networks"]?.entries.map(\.key) ?? ["default"]))
+        }
+        for (service, networks) in memberships {
+            guard let (other, _) = memberships.first(where: { $0.1.isDisjoint(with: networks) && $0.0 != service }),
+                let key = root["networks"]
+            else { continue }
+            return diagnostics.warn(key, "do not separate the services of an app: \(service) can reach \(other)")
+        }
+    }
+
+    /// Converts the errors of the app file's decoder. It leaves out a missing value whose cause is among `earlier`.
+    func locate(_ errors: AppFileErrors, unlessAmong earlier: [Diagnostic], in sources: SourceMap) -> [Diagnostic] {
+        errors.errors.compactMap { error in
+            let index = error.path.firstMatch(of: /^services\[(\d+)\]/).flatMap { Int($0.1) }
+            let service = index.flatMap { services.indices.contains($0) ? services[$0] : nil }
+            let isExplained = earlier.contains { $0.severity == .error && $0.path.hasPrefix(service?.path ?? "") }
+            if isExplained, error.message.hasPrefix("is missing") || error.message.hasPrefix("is empty") { return nil }
+            let offset = error.line.map { sources.offset(line: $0, column: error.column ?? 1) }
+            guard let service else { return Diagnostic(.error, error.path, at: offset, error.message) }
+            let key = service.entries.last { entry in offset.map(entry.contains(offset:)) ?? false }
+            let field = error.path.drop { $0 != "." }
+            return Diagnostic(.error, key?.path ?? service.path + field, at: offset, error.message)
+        }
+    }
+}
+
+extension ComposeValue {
+    fileprivate func contains(offset target: Int) -> Bool {
+        if offset == target || node.offset == target { return true }
+        if case .array = node.value { return items.contains { $0.contains(offset: target) } }
+        return entries.contains { $0.contains(offset: target) }
+    }
+}

@@ -1,0 +1,147 @@
+import StellarCore
+
+// Names, ports and networks.
+extension ServiceTranslator {
+    /// The ports of PostgreSQL, MySQL, Redis, MongoDB, Memcached and Elasticsearch.
+    private static let databasePorts = ["5432", "3306", "6379", "27017", "11211", "9200"]
+
+    /// Makes the app's containers resolve `name` to this service.
+    ///
+    /// - Parameter isOptional: if true, a name that belongs to another service is skipped instead of refused.
+    mutating func addAlias(_ name: String, at value: ComposeValue, isOptional: Bool = false) {
+        let key = name.lowercased()
+        let isListed = ComposeValue(node: output, offset: 0)["aliases"]?.items.contains { $0.text.lowercased() == key }
+        // A job has no address.
+        guard !isJob, !name.isEmpty, key != Name.suggestion(for: service.key), isListed != true,
+            service["network_mode"]?.text != "none"
+        else { return }
+        if let owner = project.nameOwners[key], owner != service.key {
+            if !isOptional {
+                diagnostics.refuse(value, "\(quoted(name)) is also a name of \(owner); give each service its own")
+            }
+            return
+        }
+        project.nameOwners[key] = service.key
+        output.append(value.with(name), to: "aliases")
+    }
+
+    mutating func hostname(_ value: ComposeValue) {
+        output.set("hostname", to: value.asString)
+        // Docker resolves a host name too. Several containers may have the same one.
+        if value.text != "localhost" { addAlias(value.text, at: value, isOptional: true) }
+    }
+
+    /// Adds the names that other services give this one with `links: [SERVICE:ALIAS]`.
+    mutating func linkAliases() {
+        for link in project.services.flatMap({ $0["links"]?.items ?? [] }) where link.text.hasPrefix(service.key + ":")
+        {
+            addAlias(String(link.text.dropFirst(service.key.count + 1)), at: link)
+        }
+    }
+
+    mutating func networks(_ value: ComposeValue) {
+        for network in value.entries {
+            let addresses = ["ipv4_address", "ipv6_address", "link_local_ips", "mac_address"]
+            diagnostics.check(
+                network,
+                reads: ["aliases"] + addresses,
+                ignores: ["priority", "gw_priority", "interface_name", "driver_opts"]
+            )
+            for alias in network["aliases"]?.items ?? [] { addAlias(alias.text, at: alias) }
+            for address in addresses.compactMap({ network[$0] }) {
+                diagnostics.refuse(address, "is not supported; remove it, and reach the service by its name")
+            }
+        }
+    }
+
+    mutating func networkMode(_ value: ComposeValue) {
+        switch value.text {
+        case "host": output.set("network", to: value.node)
+        case "none": output.set("network", to: value.with(.bool(false)))
+        case "bridge", "default": diagnostics.ignore(value)
+        default:
+            diagnostics.refuse(
+                value,
+                "\(quoted(value.text)) is not supported; remove it, and use service names instead of localhost"
+            )
+        }
+    }
+
+    mutating func ports(_ value: ComposeValue) {
+        guard !isJob, !["host", "none"].contains(service["network_mode"]?.text) else {
+            return diagnostics.ignore(value)
+        }
+        var seen: Set<String> = []
+        for port in value.items {
+            diagnostics.check(
+                port,
+                reads: ["target", "published", "host_ip", "protocol", "mode"],
+                ignores: ["name", "app_protocol"]
+            )
+            let transport =
+                port["protocol"].map { $0.text.lowercased() == "tcp" ? "" : "/\($0.text.lowercased())" } ?? ""
+            let target = (port["target"]?.text ?? "") + transport
+            guard let published = port["published"]?.text, !["", "0"].contains(published) else {
+                if seen.insert(target).inserted { output.append(port.with(target), to: "ports") }
+                if service["x-ports"] == nil, seen.count == 1 {
+                    let advice = "To publish it, add a host port, or x-ports for a website"
+                    diagnostics.warn(port, "\(target) has no host port, so only other services can reach it. \(advice)")
+                }
+                continue
+            }
+            if ["80", "443"].contains(published), service["x-ports"]?.items.contains(where: \.isWebEndpoint) == true {
+                diagnostics.warn(port, "port \(published) is not published, because the proxy uses it to serve x-ports")
+                continue
+            }
+            let address =
+                port["host_ip"].flatMap { ["", "0.0.0.0", "::"].contains($0.text) ? nil : $0.text + ":" } ?? ""
+            if address.isEmpty, Self.databasePorts.contains(target) {
+                let advice = "Other services do not need that; remove it, or write 127.0.0.1:\(published):\(target)"
+                diagnostics.warn(port, "port \(published) opens a database on all addresses of every node. \(advice)")
+            }
+            let text = "\(address)\(published):\(target)"
+            guard seen.insert(text).inserted else { continue }
+            publish(text, isOnHost: port["mode"]?.text == "host", at: port)
+        }
+    }
+
+    /// Translates uncloud's `x-ports`: `HOST:PORT/https` for the proxy, and `[ADDRESS:]PORT:PORT[/udp][@host]` to publish.
+    mutating func proxyPorts(_ value: ComposeValue) {
+        for port in value.items {
+            if port.isWebEndpoint {
+                let hasScheme = port.text.isEmpty || port.text.hasSuffix("/http") || port.text.hasSuffix("/https")
+                output.append(hasScheme ? port.node : port.with(port.text + "/https"), to: "endpoints")
+            } else {
+                let isOnHost = port.text.hasSuffix("@host")
+                publish(String(port.text.dropLast(isOnHost ? 5 : 0)), isOnHost: isOnHost, at: port)
+            }
+        }
+    }
+
+    private mutating func publish(_ text: String, isOnHost: Bool, at port: ComposeValue) {
+        output.append(
+            isOnHost ? port.with(["port": port.with(text), "mode": port.with("host")]) : port.with(text),
+            to: "ports"
+        )
+    }
+
+    /// Suggests `x-ports` for a service that expects Traefik to route requests to it.
+    mutating func checkTraefikLabels(_ labels: ComposeValue) {
+        let text = labels.node.text(indented: false)
+        guard service["x-ports"] == nil, let host = text.firstMatch(of: /Host\(`([^`]+)`/)?.1 else { return }
+        let port = text.firstMatch(of: /server\.port\W+(\d+)/)?.1 ?? "PORT"
+        diagnostics.warn(
+            labels,
+            "Traefik labels have no effect. To serve this host, add x-ports: [\(host):\(port)/https]"
+        )
+    }
+}
+
+extension ComposeValue {
+    /// Whether an item of `x-ports` is for the proxy.
+    fileprivate var isWebEndpoint: Bool {
+        let parts = text.split(separator: ":")
+        return isMapping || text.hasSuffix("/http") || text.hasSuffix("/https")
+            || parts.count == 2 && parts[0].contains(where: \.isLetter)
+    }
+}

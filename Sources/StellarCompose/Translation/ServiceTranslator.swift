@@ -1,0 +1,335 @@
+import StellarCore
+
+/// Translates one compose service or job. ``ComposeKey/all`` says which method handles which key.
+struct ServiceTranslator {
+    /// Docker's defaults, where Stellar's differ.
+    private static let stopGracePeriod = "10s"
+    private static let healthTimeout = "30s"
+    /// Docker never restarts an unhealthy container, so many files allow too little time for a slow first start.
+    private static let minimumStartPeriod = Duration.seconds(120)
+
+    let service: ComposeValue
+    var project: ProjectTranslator
+    /// The service in the app file.
+    var output: JSONNode
+    /// Whether the service runs to completion.
+    let isJob: Bool
+
+    var diagnostics: Diagnostics {
+        get { project.diagnostics }
+        set { project.diagnostics = newValue }
+    }
+
+    init(_ service: ComposeValue, in project: ProjectTranslator) {
+        self.service = service
+        self.project = project
+        output = JSONNode(.object([]), offset: service.offset)
+        isJob =
+            !service.path.hasPrefix("services.") || service["x-stellar"]?["job"] != nil
+            || service["deploy"]?["mode"]?.text == "replicated-job"
+            || project.services.contains {
+                $0["depends_on"]?[service.key]?["condition"]?.text == DependencyCondition.completed.rawValue
+            }
+    }
+
+    mutating func translate() -> JSONNode {
+        output.set("name", to: JSONNode(.string(Name.suggestion(for: service.key)), offset: service.offset))
+        diagnostics.check(service, reads: ComposeKey.names)
+        addAlias(service.key, at: service)
+        // An empty value usually comes from an unset variable, and means the default.
+        for entry in service.entries where !entry.isNull && entry.node.value != .string("") {
+            guard let key = ComposeKey.all.first(where: { $0.names.contains(entry.key) }) else { continue }
+            let remark = key.remark.replacing("`", with: "\"")
+            switch key.support {
+            case .translated(let translate): translate(&self, entry)
+            case .ignored: diagnostics.ignore(entry)
+            case .warned: diagnostics.warn(entry, "has no effect; \(remark)")
+            case .refused(let harmless) where harmless.contains(entry.text): diagnostics.ignore(entry)
+            case .refused: diagnostics.refuse(entry, "is not supported; \(remark)")
+            }
+        }
+        process()
+        linkAliases()
+        if isJob { output.set("job", to: service.with([:])) }
+        if service["stop_grace_period"] == nil {
+            output.set("stop_grace_period", to: service.with(Self.stopGracePeriod))
+        }
+        if let native = service["x-stellar"] { output.merge(native.node) }
+        return output
+    }
+
+    // MARK: The process
+
+    private mutating func process() {
+        let command = service["command"].flatMap { $0.items.isEmpty ? nil : $0.asStrings }
+        guard let entrypoint = service["entrypoint"], entrypoint.items.allSatisfy(\.text.isEmpty) else {
+            if let entrypoint = service["entrypoint"] { output.set("process.entrypoint", to: entrypoint.asStrings) }
+            if let command { output.set("process.command", to: command) }
+            return
+        }
+        guard let command else {
+            return diagnostics.refuse(entrypoint, "is empty, so the service also needs a \"command\"")
+        }
+        output.set("process.args", to: command)
+    }
+
+    mutating func pullPolicy(_ value: ComposeValue) {
+        if ["daily", "weekly", "refresh"].contains(value.text) || value.text.hasPrefix("every_") {
+            return diagnostics.ignore(value)
+        }
+        guard value.text != "build" || service["build"] == nil else { return }
+        output.set("pull_policy", to: value.text == "if_not_present" ? value.with("missing") : value.node)
+    }
+
+    mutating func platform(_ value: ComposeValue) {
+        guard !value.text.hasPrefix("linux") else { return diagnostics.ignore(value) }
+        diagnostics.refuse(value, "is not supported; Stellar runs only Linux images")
+    }
+
+    mutating func runtime(_ value: ComposeValue) {
+        if value.text == "runc" { return diagnostics.ignore(value) }
+        if value.text.hasPrefix("io.containerd.") { return output.set("runtime", to: value.node) }
+        diagnostics.refuse(value, "must be the name of a containerd runtime, such as io.containerd.runsc.v1")
+    }
+
+    mutating func labels(_ value: ComposeValue) {
+        output.set("labels", to: value.asAssignments)
+        checkTraefikLabels(value)
+    }
+
+    mutating func securityOptions(_ value: ComposeValue) {
+        for option in value.items {
+            let words = option.text.split(maxSplits: 1) { $0 == ":" || $0 == "=" }
+            switch words.first {
+            case "no-new-privileges": output.set("no_new_privileges", to: option.with(.bool(words.last != "false")))
+            case "apparmor" where words.last == "unconfined", "label" where words.last == "disable":
+                diagnostics.ignore(value)
+            default:
+                diagnostics.refuse(
+                    option,
+                    "\(quoted(option.text)) is not supported; remove it, or set privileged: true"
+                )
+            }
+        }
+    }
+
+    mutating func logging(_ value: ComposeValue) {
+        diagnostics.check(value, reads: ["driver", "options"])
+        if let driver = value["driver"], !["json-file", "local"].contains(driver.text) {
+            return diagnostics.warn(driver, "has no effect; logs stay on the node, and sctl logs shows them")
+        }
+        for option in value["options"]?.entries ?? [] {
+            switch option.key {
+            case "max-size": size("logging.max_size", option)
+            case "max-file": output.set("logging.max_files", to: option.asNumber)
+            default: diagnostics.ignore(option, as: "logging options")
+            }
+        }
+    }
+
+    // MARK: Limits
+
+    /// Sets a field to a size. Zero and -1 mean the default.
+    mutating func size(_ field: String, _ value: ComposeValue) {
+        guard !["", "-1"].contains(value.text), value.bytes != 0 else { return }
+        guard let bytes = value.bytes else { return diagnostics.refuse(value, "must be a size such as 512m or 2g") }
+        output.set(field, to: value.with(.number("\(bytes)")))
+    }
+
+    /// Sets a field to a number. Zero and -1 mean the default.
+    mutating func limit(_ field: String, _ value: ComposeValue) {
+        if value.text.isEmpty || Double(value.text).map({ $0 <= 0 }) == true { return }
+        output.set(field, to: value.asNumber)
+    }
+
+    mutating func ulimits(_ value: ComposeValue) {
+        guard value.isMapping else { return output.set("ulimits", to: value.node) }
+        for limit in value.entries {
+            if limit.isMapping { diagnostics.check(limit, reads: ["soft", "hard"]) }
+            let pair = limit.with(["soft": limit["soft"]?.asNumber, "hard": limit["hard"]?.asNumber])
+            output.merge(limit.with(["ulimits": limit.with([limit.key: limit.isMapping ? pair : limit.asNumber])]))
+        }
+    }
+
+    // MARK: Life cycle
+
+    mutating func dependencies(_ value: ComposeValue) {
+        for dependency in value.entries {
+            diagnostics.check(dependency, reads: ["condition", "required", "restart"])
+            if dependency["restart"]?.flag == true { diagnostics.ignore(dependency, as: "depends_on.restart") }
+            let exists = project.services.contains { $0.key == dependency.key }
+            guard exists || dependency["required"]?.flag != false else { continue }
+            let condition = dependency["condition"]?.node ?? dependency.with(DependencyCondition.started.rawValue)
+            output.merge(value.with(["depends_on": value.with([Name.suggestion(for: dependency.key): condition])]))
+        }
+    }
+
+    mutating func healthCheck(_ value: ComposeValue) {
+        guard !isJob else { return diagnostics.ignore(value, as: "healthcheck of a job") }
+        diagnostics.check(
+            value,
+            reads: ["test", "disable", "interval", "timeout", "retries", "start_period", "start_interval"]
+        )
+        let words = value["test"]?.items ?? []
+        if value["disable"]?.flag == true || words.first?.text == "NONE" {
+            return output.set("health_check.type", to: value.with("none"))
+        }
+        guard let kind = words.first else {
+            return diagnostics.warn(value, "has no \"test\", so the image's health check runs with its own timing")
+        }
+        let shell = [kind.with("/bin/sh"), kind.with("-c")]
+        guard let start = ["CMD": [], "CMD-SHELL": shell][kind.text] else {
+            return diagnostics.refuse(kind, "must start with CMD, CMD-SHELL or NONE")
+        }
+        output.set("health_check.command", to: kind.with(.array(start + words.dropFirst().map(\.asString))))
+        output.set("health_check.timeout", to: value.with(Self.healthTimeout))
+        output.set("health_check.start_period", to: value.with(GoDuration.format(Self.minimumStartPeriod)))
+        for time in value.entries where ["interval", "timeout", "start_period", "start_interval"].contains(time.key) {
+            let floor = time.key == "start_period" ? Self.minimumStartPeriod : .zero
+            if time.isNull || GoDuration.parse(time.text).map({ $0 <= floor }) == true { continue }
+            output.set("health_check.\(time.key)", to: time.node)
+        }
+        if let retries = value["retries"] { limit("health_check.retries", retries) }
+    }
+
+    /// Translates `restart`, or the `condition` and `max_attempts` of `deploy.restart_policy`.
+    mutating func restart(_ value: ComposeValue, attempts: ComposeValue? = nil) {
+        let words = value.text.split(separator: ":", maxSplits: 1)
+        let conditions = [
+            "no": "never", "none": "never", "false": "never", "always": "always", "any": "always",
+            "unless-stopped": "always", "on-failure": "on-failure",
+        ]
+        guard let condition = conditions[String(words.first ?? "")] else {
+            return diagnostics.refuse(value, "must be no, always, unless-stopped or on-failure")
+        }
+        var retries = attempts
+        if words.count == 2 { retries = ComposeValue(node: value.with(String(words[1])), offset: value.offset) }
+        guard !isJob else {
+            if condition != "never" { output.set("job.retries", to: retries?.asNumber ?? value.with(.number("3"))) }
+            return
+        }
+        output.set("restart.condition", to: value.with(condition))
+        if let retries, condition != "never" { limit("restart.max_retries", retries) }
+    }
+
+    mutating func preStart(_ value: ComposeValue) {
+        for step in value.items {
+            diagnostics.check(
+                step,
+                reads: ["command", "user", "working_dir", "environment", "image", "privileged", "per_replica"]
+            )
+            for key in step.entries where key.key == "image" && key.text != service["image"]?.text || key.flag == true {
+                diagnostics.refuse(
+                    key,
+                    "is not supported in a step; run the command as a service that this one depends on"
+                )
+            }
+            let translated = step.with([
+                "command": step["command"]?.asStrings, "user": step["user"]?.asString,
+                "workdir": step["working_dir"]?.node,
+                "env": step["environment"]?.asAssignments,
+            ])
+            output.append(translated, to: "pre_start")
+        }
+    }
+
+    /// Accepts both drafts of the `jobs` proposal: https://github.com/compose-spec/compose-spec/issues/642.
+    mutating func triggers(_ value: ComposeValue) {
+        guard isJob else { return diagnostics.refuse(value, "is only for jobs; move this service to x-jobs") }
+        diagnostics.check(value, reads: ["manual", "schedule"])
+        let schedules = value["schedule"]?.items ?? []
+        guard let schedule = schedules.first else {
+            if let manual = value["manual"] { output.set("job.manual", to: manual.asBool) }
+            return
+        }
+        if schedules.count > 1 {
+            diagnostics.refuse(schedules[1], "a job has one schedule; add another job for this one")
+        }
+        if schedule.isMapping { diagnostics.check(schedule, reads: ["cron", "timezone"]) }
+        output.set("job.schedule", to: (schedule["cron"] ?? schedule).node)
+        if let zone = schedule["timezone"] { output.set("job.timezone", to: zone.node) }
+    }
+
+    // MARK: deploy
+
+    mutating func deploy(_ value: ComposeValue) {
+        diagnostics.check(
+            value,
+            reads: ["mode", "replicas", "resources", "restart_policy", "update_config", "placement", "labels"],
+            ignores: ["rollback_config", "endpoint_mode"]
+        )
+        if let mode = value["mode"], !mode.text.hasPrefix("replicated") { output.set("mode", to: mode.node) }
+        if let replicas = value["replicas"] { output.set("replicas", to: replicas.asNumber) }
+        if let resources = value["resources"] { self.resources(resources) }
+        if let placement = value["placement"] { self.placement(placement) }
+        if let labels = value["labels"] {
+            diagnostics.ignore(labels, as: "deploy.labels")
+            checkTraefikLabels(labels)
+        }
+        if let policy = value["restart_policy"] {
+            diagnostics.check(policy, reads: ["condition", "max_attempts"], ignores: ["delay", "window"])
+            restart(
+                policy["condition"] ?? ComposeValue(node: policy.with("any"), offset: policy.offset),
+                attempts: policy["max_attempts"]
+            )
+        }
+        guard let update = value["update_config"] else { return }
+        diagnostics.check(
+            update,
+            reads: ["parallelism", "order", "failure_action", "monitor"],
+            ignores: ["delay", "max_failure_ratio"]
+        )
+        if let count = update["parallelism"] {
+            // Zero means all replicas at once.
+            let all = count.with(.number("\(AppFile.maximumReplicas)"))
+            output.set("update.max_parallel", to: count.text == "0" ? all : count.asNumber)
+        }
+        for (key, field) in [("order", "order"), ("failure_action", "on_failure"), ("monitor", "min_healthy_time")] {
+            if let setting = update[key] { output.set("update.\(field)", to: setting.node) }
+        }
+    }
+
+    private mutating func resources(_ value: ComposeValue) {
+        diagnostics.check(value, reads: ["limits", "reservations"])
+        if let limits = value["limits"] {
+            diagnostics.check(limits, reads: ["cpus", "memory", "pids"])
+            if let cpus = limits["cpus"] { limit("resources.cpu", cpus) }
+            if let memory = limits["memory"] { size("resources.memory", memory) }
+            if let pids = limits["pids"] { limit("resources.pids", pids) }
+        }
+        for reservation in value["reservations"]?.entries ?? [] {
+            if ["cpus", "memory"].contains(reservation.key) {
+                diagnostics.ignore(reservation, as: "reservations")
+            } else {
+                diagnostics.refuse(reservation, "is not supported; list the device files in \"devices\"")
+            }
+        }
+    }
+
+    private mutating func placement(_ value: ComposeValue) {
+        diagnostics.check(value, reads: ["constraints", "preferences", "max_replicas_per_node"])
+        let label = "node.labels."
+        for constraint in value["constraints"]?.items ?? [] {
+            let sides = constraint.text.replacing(" ", with: "").split(separator: "==").map(String.init)
+            if constraint.text.hasPrefix("node.role") || sides == ["node.platform.os", "linux"] {
+                diagnostics.ignore(constraint, as: "node.role and node.platform.os constraints")
+            } else if sides.count == 2, ["node.hostname", "node.id"].contains(sides[0]) {
+                output.set("node", to: constraint.with(sides[1]))
+            } else if sides.count == 2, sides[0].hasPrefix(label) {
+                let pair = constraint.with([String(sides[0].trimmingPrefix(label)): constraint.with(sides[1])])
+                output.set("placement_preference.labels", to: pair)
+            } else {
+                diagnostics.refuse(
+                    constraint,
+                    "is not supported; use node.hostname == NAME or node.labels.KEY == VALUE"
+                )
+            }
+        }
+        for preference in value["preferences"]?.items ?? [] {
+            diagnostics.check(preference, reads: ["spread"])
+            guard let spread = preference["spread"] else { continue }
+            output.append(spread.with(String(spread.text.trimmingPrefix(label))), to: "placement_preference.spread")
+        }
+        if let most = value["max_replicas_per_node"] { limit("placement_preference.max_replicas_per_node", most) }
+    }
+}
