@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <linux/capability.h>
 #include <linux/filter.h>
+#include <linux/magic.h>
 #include <linux/netlink.h>
 #include <linux/rtnetlink.h>
 #include <net/if.h>
@@ -195,6 +196,13 @@ int CStellar_mount_shared(const char *path) {
         return -error;
     }
     return 0;
+}
+
+int CStellar_ensure_tmpfs(const char *path) {
+    struct statfs status;
+    if (statfs(path, &status) < 0) return -errno;
+    if (status.f_type == TMPFS_MAGIC) return 0;
+    return mount("tmpfs", path, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "mode=0700") < 0 ? -errno : 0;
 }
 
 int CStellar_unmount(const char *path) {

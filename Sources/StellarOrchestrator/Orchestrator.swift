@@ -10,6 +10,7 @@ package struct Orchestrator: Sendable {
 
     package let context: OrchestratorContext
     package let commands: CommandRunner
+    package let secrets: SecretCommands
     package let restarts: ReplicaRestarter
     package let volumes: VolumeCommands
     package let maintenance: NodeMaintenance
@@ -21,6 +22,7 @@ package struct Orchestrator: Sendable {
         self.context = context
         rollouts = RolloutController(context: context)
         commands = CommandRunner(context: context, rollouts: rollouts)
+        secrets = SecretCommands(context: context)
         restarts = ReplicaRestarter(context: context)
         volumes = VolumeCommands(context: context)
         standby = StandbyController(context: context)

@@ -18,6 +18,8 @@ package final class ContainerRuntime: Sendable {
 
     package let client: RPCClient
     package let logger: Logger
+    /// nil if containers get no secrets.
+    package let secrets: ContainerSecrets?
     let prepared = PreparedSnapshots()
     let host: HostFacts
 
@@ -41,15 +43,17 @@ package final class ContainerRuntime: Sendable {
     /// - Parameters:
     ///   - address: the unix socket, `/run/containerd/containerd.sock`, with or without `unix://`.
     ///   - namespace: the containerd namespace; containerd makes it with its first object.
-    package convenience init(address: String, namespace: String, logger: Logger) {
-        self.init(address: address, namespace: namespace, host: .current(), logger: logger)
+    package convenience init(address: String, namespace: String, secrets: ContainerSecrets? = nil, logger: Logger) {
+        self.init(address: address, namespace: namespace, host: .current(), secrets: secrets, logger: logger)
     }
 
     /// Makes a runtime for a containerd that runs on a node with other facts than this process sees.
-    package init(address: String, namespace: String, host: HostFacts, logger: Logger) {
+    package init(address: String, namespace: String, host: HostFacts, secrets: ContainerSecrets? = nil, logger: Logger)
+    {
         let address = address.hasPrefix("unix://") ? String(address.dropFirst(7)) : address
         self.address = address
         self.namespace = namespace
+        self.secrets = secrets
         self.logger = logger
         client = RPCClient(address: .unix(path: address), logger: logger)
         self.host = host

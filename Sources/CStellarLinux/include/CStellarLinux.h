@@ -49,6 +49,9 @@ int CStellar_netns_probe(const char *path);
 /// holds a copy.
 int CStellar_mount_shared(const char *path);
 
+/// Mounts a tmpfs at a directory, unless the directory is already on one.
+int CStellar_ensure_tmpfs(const char *path);
+
 /// umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW).
 int CStellar_unmount(const char *path);
 

@@ -123,11 +123,13 @@ struct AppDocument {
     func request(console: Console) throws -> ApplicationCreateRequest {
         var resolved = self
         let files = FileUploads(resolving: &resolved.root, in: directory)
+        let secrets = SecretUploads(resolving: &resolved.root, in: directory, variables: environment)
         var request = ApplicationCreateRequest(try resolved.validated())
-        let errors = files.errors.map { Diagnostic(.error, $0.path, at: $0.offset, $0.message) }
+        let errors = (files.errors + secrets.errors).map { Diagnostic(.error, $0.path, at: $0.offset, $0.message) }
         guard errors.isEmpty else { throw Failure(errors.map(sources.describe), status: .badAppFile) }
-        for note in files.notes { console.note(note.singleLine) }
+        for note in files.notes + secrets.notes { console.note(note.singleLine) }
         request.files = files.uploads
+        request.secrets = secrets.uploads
         return request
     }
 

@@ -117,15 +117,18 @@ private struct ServiceBlock {
         if let pids = service.resources.pids { limits.append("\(pids) processes") }
         return block("Mounts", mounts) + block("Volumes", volumes)
             + block("Files", service.files.map { $0.destination + ($0.readOnly ? " (read-only)" : "") })
+            + block("Secrets", service.secrets.map { "\($0.name) at \($0.destination)" })
             + block("Environment", service.process.env.map(masked))
             + block("Limits", limits)
     }
 
-    /// Hides the value of an environment variable whose name suggests a secret. `-o json` still shows it.
+    /// Hides the value of an environment variable whose name suggests a secret, and passwords in URLs.
+    /// `-o json` still shows them, because its output can be deployed again.
     private static func masked(_ variable: String) -> String {
         let name = variable.prefix { $0 != "=" }
         let isSecret = ["PASS", "SECRET", "TOKEN", "KEY", "CREDENTIAL"].contains { name.uppercased().contains($0) }
-        return isSecret ? "\(name)=***" : variable
+        let isReference = Secret.expand(variable) { _ in [] }.elementsEqual("\(name)=".utf8) && variable != "\(name)="
+        return isSecret && !isReference ? "\(name)=***" : variable.maskingURLPasswords
     }
 
     private static func lines(_ endpoint: RuntimeEndpoint) -> [String] {

@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarCore
+import StellarPlatform
 import StellarRPC
 
 /// The `--dry-run` flag, shared by the commands that change apps.
@@ -58,6 +59,11 @@ extension Verb {
     }
 
     func showPlan(_ request: ApplicationPlanRequest) async throws {
+        var request = request
+        if !request.create.secrets.isEmpty {
+            request.create.secrets = request.create.secrets.mapValues { _ in .init() }
+            console.note("A dry run does not upload secrets, so it assumes that their values are unchanged.")
+        }
         let plan = try await withClient { try await $0.application.plan(request) }
         switch globals.output {
         case .table: console.writeOut(PlanTable.text(plan))

@@ -25,7 +25,8 @@ struct Console: Sendable {
         writeBytes: { bytes in
             // Stop streaming once the reader has closed the pipe.
             if !writeResult(bytes) { exit(SctlExit.ok.rawValue) }
-        }
+        },
+        isInputTerminal: isatty(STDIN_FILENO) == 1
     )
 
     /// Writes to stdout. Returns false if the reader has closed the pipe, and exits on any other error.
@@ -42,6 +43,9 @@ struct Console: Sendable {
 
     /// Writes raw bytes to stdout. If nil, ``write(_:)`` decodes them as UTF-8 and calls ``writeOut``.
     var writeBytes: (@Sendable ([UInt8]) -> Void)?
+
+    /// Whether stdin is a terminal.
+    var isInputTerminal = false
 
     /// Asks a yes-or-no question on stderr and reads the answer from stdin. Anything but yes is no.
     func confirm(_ question: String) -> Bool {

@@ -26,7 +26,7 @@ struct Sctl: AsyncParsableCommand {
                     TopLevelVerb<ApplicationsStop>.self, TopLevelVerb<ApplicationsStart>.self,
                     TopLevelVerb<ApplicationsHistory>.self, TopLevelVerb<ApplicationsRollback>.self,
                     TopLevelVerb<ApplicationsDelete>.self,
-                    Convert.self, JobsGroup.self, ApplicationsGroup.self,
+                    Convert.self, JobsGroup.self, SecretsGroup.self, ApplicationsGroup.self,
                 ]
             ),
             CommandGroup(

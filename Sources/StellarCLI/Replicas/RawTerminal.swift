@@ -14,14 +14,15 @@ final class RawTerminal {
     private var before: termios?
 
     /// - Parameter keysOnly: Only turns off line editing and echo. Ctrl-C and output work as usual.
-    init(keysOnly: Bool = false) {
+    /// - Parameter editsLines: With `keysOnly`, keeps line editing, as a password prompt does.
+    init(keysOnly: Bool = false, editsLines: Bool = false) {
         var settings = termios()
         guard tcgetattr(STDIN_FILENO, &settings) == 0 else { return }
         (before, terminalBefore) = (settings, settings)
         for number in [SIGTERM, SIGHUP] { signal(number, restoreAndExit) }
         if keysOnly {
             signal(SIGINT, restoreAndExit)
-            settings.c_lflag &= ~tcflag_t(ICANON | ECHO)
+            settings.c_lflag &= ~tcflag_t(editsLines ? ECHO : ICANON | ECHO)
         } else {
             cfmakeraw(&settings)
         }

@@ -46,6 +46,12 @@ public enum Secret {
         return result
     }
 
+    /// A value of one line without its line ending, which `echo` and editors add. Other values are unchanged.
+    package static func withoutLineEnding(_ value: [UInt8]) -> [UInt8] {
+        guard value.firstIndex(of: 0x0A) == value.count - 1 else { return value }
+        return value.dropLast(value.suffix(2) == [0x0D, 0x0A] ? 2 : 1)
+    }
+
     private static let dot = UInt8(ascii: ".")
 
     private static func isNameByte(_ byte: UInt8) -> Bool {

@@ -33,6 +33,8 @@ extension VolumeUndeleteRequest: AppRequest {}
 extension ApplicationHistoryRequest: AppRequest { var names: [String] { [name] } }
 extension ApplicationWhyRequest: AppRequest { var names: [String] { [name] } }
 extension JobsLogsRequest: AppRequest { var names: [String] { [name] } }
+extension SecretsDeleteRequest: AppRequest { var names: [String] { [String(name.prefix { $0 != "." })] } }
+extension SecretsSetRequest: AppRequest { var names: [String] { [String(name.prefix { $0 != "." })] } }
 extension ProxyLogsRequest: AppRequest { var names: [String] { app.isEmpty ? [] : [app] } }
 extension EventsSubscribeRequest: AppRequest { var names: [String] { [] } }
 

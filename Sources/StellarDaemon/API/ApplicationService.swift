@@ -12,6 +12,7 @@ struct ApplicationService: Sendable {
     var view: AppsView
     var proxy: ProxyService
     var urlCheck: URLCheck
+    var keyring: KeyringKeeper
     /// Returns a description of each problem that this node currently has.
     var problems: @Sendable () async -> [String]
     var permissions = Permissions()
@@ -167,6 +168,7 @@ struct ApplicationService: Sendable {
         try await apps.commands.run(
             command,
             files: request.uploadedFiles(),
+            secrets: SecretInput(values: request.secrets.mapValues(Array.init), clusterKey: await keyring.keys.first),
             allowsEmptyVolumes: request.allowEmptyVolumes,
             waitsUntilReady: waitsUntilReady,
             progress
@@ -180,7 +182,8 @@ struct ApplicationService: Sendable {
         try permissions.checkHosts(of: app, among: apps.context.cache.current.apps.values, by: caller)
     }
 
-    private func respond(
+    /// Runs a command for the caller, and streams its progress.
+    func respond(
         _ writer: RPCResponseWriter<ApplicationCreateProgress>,
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,

@@ -32,6 +32,8 @@ extension RuntimeDeleteContainerRequest: SubjectRequest { var subject: String { 
 extension RuntimeDeleteImageRequest: SubjectRequest { var subject: String { id } }
 extension RuntimePullImageRequest: SubjectRequest { var subject: String { image } }
 extension RuntimeRestartContainerRequest: SubjectRequest { var subject: String { id } }
+extension SecretsDeleteRequest: SubjectRequest { var subject: String { name } }
+extension SecretsSetRequest: SubjectRequest { var subject: String { name } }
 extension VolumeBackupRequest: SubjectRequest { var subject: String { name } }
 extension VolumeCopyRequest: SubjectRequest { var subject: String { name } }
 extension VolumeCreateRequest: SubjectRequest { var subject: String { name } }

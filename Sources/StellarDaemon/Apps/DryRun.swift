@@ -11,6 +11,7 @@ extension Orchestrator {
         let preview = try await commands.dryRun(
             AppCommand(request),
             files: request.create.uploadedFiles(),
+            secrets: request.create.secrets.keys.sorted(),
             allowsEmptyVolumes: request.create.allowEmptyVolumes
         )
         let app = (preview.after ?? preview.before)?.app.name ?? ""

@@ -83,6 +83,7 @@ struct ContainerdPort: RuntimePort {
         if let folder = AppSocket(slot)?.folder(in: stateDirectory) {
             service.mounts.append(Mount(source: folder, destination: AppSocket.mountPoint, options: ["ro"]))
         }
+        service.mounts += runtime.secrets?.mounts(of: service, container: slot.id.description) ?? []
         var labels = ContainerLabels.labels(of: slot.service, app: slot.id.app)
         let role: AccessRole = policy.needsAdmin(containerOf: slot.service) ? .admin : .deploy
         labels[ContainerLabels.role] = role.rawValue
@@ -149,6 +150,7 @@ struct ContainerdPort: RuntimePort {
 
     func delete(_ id: String) async throws {
         try await runtime.delete(id)
+        try await runtime.secrets?.remove(id)
     }
 
     func sweep(keeping: Set<String>) async throws -> [String] {

@@ -5,13 +5,14 @@ import StellarNet
 import StellarRuntime
 import StellarState
 
-/// What `api`, `isolated` and `userns` of services need of this node, before a process starts and while it runs.
+/// Sets up the `api`, `isolated`, `userns` and `secrets` settings of services before their processes start, and maintains them.
 struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
     /// How often to repair sockets and firewall rules even if nothing has changed.
     private static let period = Duration.seconds(15)
 
     let sockets: AppSockets
     private let isolation: Isolation
+    private let secrets: HostSecrets
     private let network: ContainerNetwork
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
@@ -22,6 +23,7 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
         (self.network, self.cache, directory) = (network, cache, disk.directory)
         sockets = AppSockets(stateDirectory: context.configuration.stateDirectory, cache: cache)
         isolation = Isolation(network: network, cache: cache, directory: directory, owners: disk.addresses.owners)
+        secrets = HostSecrets(containers: context.containerSecrets, store: disk.store, clock: context.clock)
         socketUpdates = context.controller(
             failure: "cannot serve the API to containers",
             interval: Self.period,
@@ -37,6 +39,7 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
 
     /// - Throws: where the slot would be less protected than its service says. It does not start then.
     func prepareSandbox(for slot: Slot) async throws {
+        try await secrets.prepare(slot)
         if let socket = AppSocket(slot) { try await sockets.open(socket) }
         if slot.service.userNamespace == .auto {
             try await network.makeNamespace("\(slot.id)", users: UserMapping(container: "\(slot.id)").line)
@@ -52,5 +55,11 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
             await firewallUpdates.run(on: [cache.changes(), directory.news()]) { try await isolation.update() }
             await sockets
         }
+    }
+}
+
+extension DaemonContext {
+    var containerSecrets: ContainerSecrets {
+        ContainerSecrets(stateDirectory: configuration.stateDirectory, dataDirectory: configuration.dataDirectory)
     }
 }

@@ -2,6 +2,7 @@ import ServiceLifecycle
 import StellarAgent
 import StellarCore
 import StellarNet
+import StellarRuntime
 import StellarStore
 
 extension DaemonParts {
@@ -9,6 +10,7 @@ extension DaemonParts {
     func prepareHost() async throws {
         try await network.prepare(context)
         try await network.files.prepareDirectory()
+        try await context.containerSecrets.installWrapper()
         await runtime.volumes.recover()
         try await runtime.reconciler.load()
         await network.nodeNetwork.onSubnetChange { [runtime] in try await runtime.reconciler.readdress() }

@@ -47,27 +47,15 @@ extension DaemonParts {
 
     /// Apps, and what people do inside of their replicas.
     private var appServices: [RPCService] {
-        let problems = context.problems
-        return [
+        [
             NodeService(
                 runtime: runtime.runtime,
                 port: runtime.port,
                 apps: apps,
                 permissions: control.permissions
             ).service,
-            ApplicationService(
-                apps: apps,
-                view: runtime.controlPlane.view,
-                proxy: proxyService,
-                urlCheck: URLCheck(
-                    proxy: traffic.proxy,
-                    cluster: operations,
-                    localAddresses: AddressDetection.candidates().map(\.address)
-                ),
-                problems: { await problems.current(.containers) },
-                permissions: control.permissions,
-                bus: bus
-            ).service,
+            applicationService.service,
+            SecretService(applications: applicationService).service,
             replicaService.service,
             JobService(
                 apps: apps,
@@ -78,6 +66,23 @@ extension DaemonParts {
             ).service,
             VolumeService(volumes: volumes, permissions: control.permissions).service,
         ]
+    }
+
+    private var applicationService: ApplicationService {
+        ApplicationService(
+            apps: apps,
+            view: runtime.controlPlane.view,
+            proxy: proxyService,
+            urlCheck: URLCheck(
+                proxy: traffic.proxy,
+                cluster: operations,
+                localAddresses: AddressDetection.candidates().map(\.address)
+            ),
+            keyring: operations.keyring,
+            problems: { [problems = context.problems] in await problems.current(.containers) },
+            permissions: control.permissions,
+            bus: bus
+        )
     }
 
     /// For other nodes alone.

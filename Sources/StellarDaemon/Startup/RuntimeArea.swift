@@ -29,6 +29,7 @@ struct RuntimeArea: Sendable {
         let runtime = ContainerRuntime(
             address: configuration.containerdAddress,
             namespace: configuration.namespace,
+            secrets: context.containerSecrets,
             logger: context.logger("runtime")
         )
         context.resources.add { await runtime.close() }

@@ -13,6 +13,8 @@ package enum AppCommand: Sendable, Hashable, Codable {
     case update(App, keepingScaleOf: Set<String> = [])
     /// Deploys an earlier revision with its image digests and the current replica counts.
     case rollback(App, images: [String: String], revision: String)
+    /// Updates the services that use a secret to another version of it.
+    case changeSecret(String, secret: String, version: String)
     case scale(String, replicas: Int)
     /// Scales to zero, and remembers the replica counts for `start`.
     case stop(String)
@@ -42,6 +44,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         switch self {
         case .deploy(let app, _), .update(let app, _), .rollback(let app, _, _): app.name
         case .scale(let name, _), .stop(let name), .start(let name), .delete(let name), .rollout(let name, _): name
+        case .changeSecret(let app, _, _): app
         case .addReplica(let id, _, _): id.description
         }
     }
@@ -60,7 +63,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
     var occasion: Occasion {
         switch self {
         case .deploy, .rollback, .addReplica: .requested
-        case .update, .scale, .stop, .start, .delete, .rollout: .noticed
+        case .update, .changeSecret, .scale, .stop, .start, .delete, .rollout: .noticed
         }
     }
 
@@ -69,6 +72,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         switch self {
         case .deploy: "create"
         case .update: "change"
+        case .changeSecret(_, let secret, _): "set secret \(secret)"
         case .rollback(_, _, let revision): "rollback to \(revision)"
         case .scale(_, let replicas):
             "scale \((try? current?.scalableService(name)).map { "\(app).\($0)" } ?? name) to \(replicas)"
@@ -92,6 +96,10 @@ package enum AppCommand: Sendable, Hashable, Codable {
             for service in current?.app.services ?? [] where !service.isGlobal {
                 app.setReplicas(of: service.name, to: service.replicas)
             }
+            return app
+        case .changeSecret(_, let secret, let version):
+            var app = current?.app
+            app?.pinSecrets(to: [secret: version])
             return app
         case .scale, .stop, .start, .delete, .addReplica, .rollout: return nil
         }
@@ -125,7 +133,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
                 service.replicas = replicas
                 return service
             }
-        case .rollback, .stop, .delete, .rollout: return []
+        case .rollback, .changeSecret, .stop, .delete, .rollout: return []
         }
         return services.filter { current?.images[$0.image] == nil }
     }
@@ -161,6 +169,11 @@ package enum AppCommand: Sendable, Hashable, Codable {
         case .update:
             var next = try deploy(images: try existing().images.merging(inputs.digests) { known, _ in known })
             next?.scaled = try existing().scaled
+            return next
+        case .changeSecret:
+            var next = try deploy(images: try existing().images)
+            next?.scaled = try existing().scaled
+            next?.isRestricted = try existing().isRestricted
             return next
         case .scale, .stop, .start: return try resize(try existing(), with: inputs)
         case .delete:

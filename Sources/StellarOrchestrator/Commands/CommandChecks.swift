@@ -17,7 +17,7 @@ struct CommandChecks {
         case .rollout: return try requester.checkAccess(toExisting: current)
         case .addReplica(let id, let service, _):
             return try requester.checkAccess(to: App(name: id.app, services: [service]))
-        case .deploy, .update, .rollback, .delete: break
+        case .deploy, .update, .rollback, .changeSecret, .delete: break
         }
         let spec = command.spec(given: current)
         if let spec { try requester.checkAccess(to: spec) }

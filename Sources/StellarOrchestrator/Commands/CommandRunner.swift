@@ -32,6 +32,7 @@ package struct CommandRunner: Sendable {
     ///
     /// - Parameters:
     ///   - files: the content of the spec's files, by digest. Content that the app already has may be left out.
+    ///   - secrets: the values of secrets that the deploy uploads.
     ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
     ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
@@ -40,6 +41,7 @@ package struct CommandRunner: Sendable {
     package func run(
         _ command: AppCommand,
         files: [String: [UInt8]] = [:],
+        secrets: SecretInput = SecretInput(),
         allowsEmptyVolumes: Bool = false,
         waitsUntilReady: Bool = true,
         _ progress: @escaping ProgressHandler
@@ -64,6 +66,8 @@ package struct CommandRunner: Sendable {
                     try await AppFiles(app: spec.name, store: context.store)
                         .save(for: spec, uploads: files, clock: context.clock)
                 }
+                var record = record
+                record.command = try await SecretCommands(context: context).prepare(command, input: secrets)
                 switch command {
                 case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
                 case .delete: return (try await delete(command, progress), nil)
@@ -87,9 +91,11 @@ package struct CommandRunner: Sendable {
     package func dryRun(
         _ command: AppCommand,
         files: [String: [UInt8]] = [:],
+        secrets: [String] = [],
         allowsEmptyVolumes: Bool = false
     ) async throws -> CommandPreview {
         let current = await latest(command.app)
+        let command = try SecretCommands(context: context).preview(command, uploading: secrets)
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
         }
@@ -193,7 +199,7 @@ package struct CommandRunner: Sendable {
         if command == .delete(name) { return pending.pulls.end(name) }
         guard command.isDeploy, let spec = command.spec(given: cache.apps[name]),
             let earlier = context.store.pendingCommands(on: [context.node.id], cache)[name],
-            earlier.command.spec(given: cache.apps[name]) != spec
+            earlier.command.spec(given: cache.apps[name])?.withoutSecretVersions != spec.withoutSecretVersions
         else { return false }
         // Validate the new deploy before cancelling the pending one, so that an invalid deploy does not abort a valid one.
         do {

@@ -58,7 +58,14 @@ extension ContainerRuntime {
             record.snapshotter = service.snapshotter
             record.snapshotKey = id
             record.extensions = specification.extensions.mapValues(\.any)
-            if isMapped { try await mapUsers(of: &record, specification, mounts) }
+            var options = ContainerdRuncOptions()
+            if isMapped { try await mapUsers(of: &record, options: &options, specification, mounts) }
+            if let secrets, secrets.hasEnvironment(id) { options.binaryName = secrets.wrapper }
+            if options != ContainerdRuncOptions() {
+                let typeURL = ContainerdRuncOptions.protoMessageName
+                record.runtime.options =
+                    ContainerInfo.Document(typeURL: typeURL, value: try options.serializedBytes()).any
+            }
             // The native snapshotter has copied the image, and the container restarts from that copy after a reboot.
             if mounts.first?.type == "bind" { try await SnapshotFlush.flush(mounts, name: "container \"\(id)\"") }
             try await createRecord(record)
@@ -82,6 +89,7 @@ extension ContainerRuntime {
     /// Gives the container's own root its files, and the pipes behind `/dev/stdout`.
     private func mapUsers(
         of record: inout ContainerdContainersContainer,
+        options: inout ContainerdRuncOptions,
         _ specification: ContainerSpecification,
         _ mounts: [ContainerdMount]
     ) async throws {
@@ -89,12 +97,8 @@ extension ContainerRuntime {
         try await NIOThreadPool.singleton.runIfActive {
             try self.specified(specification) { () throws(SpecError) in try OwnerShift.shift(root: mounts, mapping) }
         }
-        let options = ContainerdRuncOptions.with { ($0.ioUid, $0.ioGid) = (mapping.hostID, mapping.hostID) }
-        record.runtime.options =
-            ContainerInfo.Document(
-                typeURL: ContainerdRuncOptions.protoMessageName,
-                value: try options.serializedBytes()
-            ).any
+        options.ioUid = mapping.hostID
+        options.ioGid = mapping.hostID
         record.labels[Self.mappingLabel] = "\(mapping.hostID)"
     }
 

@@ -74,7 +74,8 @@ extension ContainerRuntime {
 
     /// The OCI specification of the container's own process, with other arguments if there are any.
     func processMembers(of id: String, running command: [String]) async throws -> [JSONNode.Member] {
-        let document = try JSONReader.read(Array(try await record(id).spec.value), maximumSize: .max)
+        let stored = Array(try await record(id).spec.value)
+        let document = try JSONReader.read(try secrets?.resolve(stored, container: id) ?? stored, maximumSize: .max)
         guard case .object(let parts) = document.value, let process = parts.first(where: { $0.name == "process" }),
             case .object(var members) = process.node.value
         else { throw RPCError(.failedPrecondition, "container \"\(id)\" has no process to run a command beside") }

@@ -58,6 +58,9 @@ extension ContainerRuntime {
             request.rootfs = try await mounts(of: record.snapshotKey, snapshotter: record.snapshotter)
             if record.labels[Self.mappingLabel] != nil { request.rootfs = OwnerShift.mounts(request.rootfs) }
         }
+        if let secrets, secrets.hasEnvironment(id) {
+            try await secrets.writeSpecification(Array(try await record(id).spec.value), container: id)
+        }
         try await makeLog(log)
         (request.stdout, request.stderr) =
             writer.map { ($0.address(of: log), $0.address(of: log)) } ?? Self.outputs(log)

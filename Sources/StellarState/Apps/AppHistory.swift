@@ -138,6 +138,10 @@ extension DesiredApp {
             switch field {
             case "image": "image \(short(old.image)) → \(short(new.image))"
             case "files" where (1...3).contains(files.count): files.map { "file \($0)" }.joined(separator: ", ")
+            case "secret_versions":
+                Set(new.secretVersions.keys).union(old.secretVersions.keys).sorted()
+                    .filter { new.secretVersions[$0] != old.secretVersions[$0] }
+                    .map { "secret \($0)" }.joined(separator: ", ")
             default: field
             }
         }

@@ -15,6 +15,7 @@ package enum Tables {
     package static let all: [TableLayout] = [
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout, files.layout,
         pendingCommands(of: Never.self).layout,
+        secrets.layout, secretValues.layout, secretSalts.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         replicas.layout, jobRuns.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout,
@@ -72,6 +73,20 @@ package enum Tables {
     /// the orchestrator module.
     package static func pendingCommands<Value: Codable>(of _: Value.Type) -> Table<NestedKey<String>, Value> {
         nodeTable("commands/")
+    }
+
+    // MARK: Secrets
+    // `AppSecrets` explains these tables. They outlive their app, as volumes do.
+
+    /// The current version of each secret, by app and name.
+    package static let secrets: Table<NestedKey<String>, String> = secretTable("current/", codec: .text)
+    /// The values, by app, name and version.
+    static let secretValues: Table<NestedKey<String>, SecretValue> = secretTable("values/", codec: SecretValue.codec)
+    /// A random text for each app that changes when a secret is deleted, so that the secret is not generated again.
+    static let secretSalts: Table<String, String> = secretTable("salts/", codec: .text)
+
+    private static func secretTable<Key, Value>(_ prefix: String, codec: TableCodec<Value>) -> Table<Key, Value> {
+        Table("secrets", bucket: StoreBucket.secrets, prefix: prefix, codec: codec, restore: .addMissing)
     }
 
     // MARK: Nodes

@@ -13,6 +13,8 @@ package enum StoreBucket {
     package static let history = "stellar.v1.history"
     /// The content of the files that are deployed with apps.
     package static let files = "stellar.v1.files"
+    /// The secrets of apps.
+    package static let secrets = "stellar.v1.secrets"
     package static let network = "stellar.v1.services.network"
     package static let nameserver = "stellar.v1.services.nameserver"
     /// The certificates of the proxies, encrypted.

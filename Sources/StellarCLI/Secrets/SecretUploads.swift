@@ -1,0 +1,84 @@
+import StellarAPI
+import StellarCore
+import StellarPlatform
+
+/// Reads the secrets that an app's document declares with `file` or `environment`, and removes those declarations.
+struct SecretUploads {
+    /// The values for the request's `secrets`, by name.
+    private(set) var uploads: [String: Data] = [:]
+    private(set) var notes: [String] = []
+    private(set) var errors: [FileUploads.Problem] = []
+
+    private let directory: String
+    private let variables: [String: String]
+
+    /// Resolves the secrets in `document`. Malformed declarations are left for the decoder to report.
+    ///
+    /// - Parameters:
+    ///   - directory: The absolute path of the project directory.
+    ///   - variables: The environment, including a compose project's `.env` file.
+    init(resolving document: inout JSONNode, in directory: String, variables: [String: String]) {
+        self.directory = directory
+        self.variables = variables
+        guard case .object(var fields) = document.value,
+            let index = fields.firstIndex(where: { $0.name.lowercased() == "secrets" }),
+            case .object(let members) = fields[index].node.value,
+            Set(members.map(\.name)).count == members.count
+        else { return }
+        fields[index].node.value = .object(members.filter { !resolve($0) })
+        document.value = .object(fields)
+    }
+
+    /// - Returns: false if the declaration is not one for the client.
+    private mutating func resolve(_ secret: JSONNode.Member) -> Bool {
+        guard Secret.problem(withName: secret.name) == nil, case .object(let members) = secret.node.value,
+            members.count == 1, case .string(let source) = members[0].node.value,
+            case let kind = members[0].name.lowercased(), ["file", "environment"].contains(kind)
+        else { return false }
+        do {
+            uploads[secret.name] = Data(kind == "file" ? try content(ofFile: source) : try value(ofVariable: source))
+        } catch {
+            let path = "secrets.\(secret.name).\(kind)"
+            errors.append(.init(offset: members[0].node.offset, path: path, message: error.description))
+        }
+        return true
+    }
+
+    private struct Unreadable: Error {
+        var description: String
+    }
+
+    private func value(ofVariable name: String) throws(Unreadable) -> [UInt8] {
+        guard let value = variables[name] else {
+            throw Unreadable(description: "the environment variable \(quoted(name)) is not set")
+        }
+        return Array(value.utf8)
+    }
+
+    private mutating func content(ofFile source: String) throws(Unreadable) -> [UInt8] {
+        let path = source.isAbsolutePath ? source : "\(directory)/\(source)"
+        let bytes: [UInt8]
+        do {
+            bytes = try FileBytes.read(path, limit: Secret.maximumSize)
+        } catch {
+            throw Unreadable(description: "cannot read \(quoted(source)): \(error)")
+        }
+        let real = Self.realPath(path)
+        guard !real.isPath(below: Self.realPath(directory)) else { return bytes }
+        // A project from somebody else could otherwise collect the user's keys through an innocent name.
+        guard source.isAbsolutePath || source.pathParts.contains("..") else {
+            let advice = "to upload it, name that path instead"
+            throw Unreadable(
+                description: "\(quoted(source)) links to \(real), outside the project directory; \(advice)"
+            )
+        }
+        notes.append("uploading \(real) as a secret, which is outside the project directory")
+        return bytes
+    }
+
+    private static func realPath(_ path: String) -> String {
+        guard let resolved = realpath(path, nil) else { return path }
+        defer { free(resolved) }
+        return String(cString: resolved)
+    }
+}

@@ -1,0 +1,35 @@
+import ArgumentParser
+import StellarAPI
+
+struct SecretsGenerate: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "generate",
+        abstract: "Set a secret to a random value that nobody sees.",
+        usage: "sctl [global options] secrets generate <name> [--force] [--progress <form>]",
+        discussion: """
+            Examples:
+              sctl secrets generate shop.session_key           create the secret
+              sctl secrets generate shop.session_key --force   replace it, and update its services
+
+            The value has 32 lowercase letters and digits.
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var progress: ProgressOption
+    @OptionGroup var secret: SecretNameArgument
+
+    @Flag(name: .long, help: "Replace the value if the secret already has one.")
+    var force = false
+
+    func run() async throws {
+        var request = SecretsSetRequest()
+        request.name = secret.name
+        request.generate = true
+        request.replace = force
+        try await follow(progress.progress) { [request] client, report in
+            try await client.secrets.set(request, report)
+        }
+        report(secret.name, "generated")
+    }
+}

@@ -1,0 +1,38 @@
+import ArgumentParser
+import StellarCore
+
+struct SecretsGroup: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "secrets",
+        abstract: "Set, generate, list or remove the secrets of apps.",
+        subcommands: [SecretsSet.self, SecretsGenerate.self, SecretsList.self, SecretsDelete.self],
+        aliases: ["secret"]
+    )
+}
+
+/// The argument that names one secret.
+struct SecretNameArgument: ParsableArguments {
+    @Argument(
+        help: ArgumentHelp("APP.NAME, such as shop.db_password.", valueName: "name"),
+        completion: NameCompletion.secrets
+    )
+    var name = ""
+
+    @Argument(help: .private)
+    var extra: [String] = []
+
+    func validate() throws {
+        // Do not repeat the arguments in an error: they may contain a value.
+        guard extra.isEmpty, !name.contains("=") else {
+            throw ValidationError(
+                "give only APP.NAME. A value is never an argument, because it would stay in your shell's history; "
+                    + "sctl secrets set reads it from a prompt, stdin or --file"
+            )
+        }
+        let parts = name.split(separator: ".", maxSplits: 1).map(String.init)
+        guard parts.count == 2, Name.problem(with: parts[0]) == nil else {
+            throw ValidationError("name the secret as APP.NAME, such as shop.db_password")
+        }
+        if let problem = Secret.problem(withName: parts[1]) { throw ValidationError(problem) }
+    }
+}

@@ -1,0 +1,33 @@
+import ArgumentParser
+import StellarAPI
+import StellarPlatform
+import SwiftProtobuf
+
+struct SecretsList: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "list",
+        abstract: "List secrets and the services that use them, without values.",
+        usage: "sctl [global options] secrets list [<app>]"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    @Argument(help: ArgumentHelp("List only this app's secrets.", valueName: "app"), completion: NameCompletion.apps)
+    var app = ""
+
+    func run() async throws {
+        let secrets = try await withClient { try await $0.secrets.list(.with { $0.name = app }).secrets }
+        guard globals.output == .table else { return console.print(secrets.jsonText) }
+        let now = Int64(time(nil))
+        var table = Table(["SECRET", "VERSION", "UPDATED", "USED BY"], minimumWidth: 0)
+        for secret in secrets {
+            table.add(
+                secret.name,
+                secret.version,
+                secret.hasUpdatedAt ? secret.updatedAt.ago(now: now) : "missing",
+                secret.services.isEmpty ? "-" : secret.services.joined(separator: ", ")
+            )
+        }
+        console.writeOut(table.text)
+    }
+}

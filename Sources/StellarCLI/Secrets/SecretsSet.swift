@@ -1,0 +1,62 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+
+struct SecretsSet: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "set",
+        abstract: "Set a secret, and update the services that use it.",
+        usage: "sctl [global options] secrets set <name> [--file <path>] [--progress <form>]",
+        discussion: """
+            Examples:
+              sctl secrets set shop.api_token               type the value at a prompt
+              pass show api | sctl secrets set shop.token   read it from stdin
+              sctl secrets set shop.key --file key.pem      read it from a file
+
+            The app does not have to exist yet. If the update is rolled back, the secret keeps its old value.
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+    @OptionGroup var progress: ProgressOption
+    @OptionGroup var secret: SecretNameArgument
+
+    @Option(
+        name: [.long, .customShort("f")],
+        help: ArgumentHelp("The file with the value; - is stdin.", valueName: "path"),
+        completion: .file()
+    )
+    var file = "-"
+
+    func run() async throws {
+        var request = SecretsSetRequest()
+        request.name = secret.name
+        do {
+            request.value = Data(try value())
+        } catch let error as FileBytes.ReadError {
+            throw Failure("cannot read \(file == "-" ? "stdin" : file): \(error)")
+        }
+        guard !request.value.isEmpty else { throw Failure("the value is empty; \(secret.name) was not changed") }
+        try await follow(progress.progress) { [request] client, report in
+            try await client.secrets.set(request, report)
+        }
+        report(secret.name, "set")
+    }
+
+    private func value() throws -> [UInt8] {
+        guard file == "-" else { return try FileBytes.read(file, limit: Secret.maximumSize) }
+        guard console.isInputTerminal else { return Secret.withoutLineEnding(try console.readIn(Secret.maximumSize)) }
+        let terminal = RawTerminal(keysOnly: true, editsLines: true)
+        console.writeError("Value of \(secret.name) (not shown): ")
+        let line = readLine() ?? ""
+        // Discard the rest of a pasted text, which the shell would otherwise run.
+        let isOneLine = terminal.pressedKeys().isEmpty
+        tcflush(STDIN_FILENO, TCIFLUSH)
+        terminal.restore()
+        console.writeError("\n")
+        // A terminal cuts off lines at 4095 characters (termios(3)).
+        guard isOneLine, line.utf8.count < 4095 else { throw Failure("the value is not one short line; use --file") }
+        return Array(line.utf8)
+    }
+}

@@ -1,0 +1,95 @@
+import StellarCore
+package import StellarState
+import StellarStore
+import StellarSystem
+
+/// Sets and deletes secrets, and pins them in the commands that deploy a spec.
+package struct SecretCommands: Sendable {
+    /// How long to wait for the other nodes to receive a change, so that the next command can go to any of them.
+    private static let replicationTimeout = Duration.seconds(3)
+
+    let context: OrchestratorContext
+
+    /// An app's secrets as this node knows them.
+    package func secrets(of app: String) -> AppSecrets {
+        AppSecrets(of: app, desired: context.cache.current.apps[app], in: context.store)
+    }
+
+    /// Stores a value.
+    ///
+    /// - Parameter replaces: if false, fails if the secret already has a value.
+    /// - Returns: the command that updates the services that use the secret; nil if there is nothing to update.
+    package func set(_ name: String, of app: String, to value: [UInt8], replaces: Bool) async throws -> AppCommand? {
+        try await change(app) { secrets in
+            guard replaces || secrets.versions[name] == nil else {
+                let advice = "to replace it, add --force"
+                throw AppError(.alreadyExists, "secret \(app).\(name) already has a value; \(advice)")
+            }
+            var random = RandomSource.system
+            try secrets.set(name, to: value, now: context.clock.unixSeconds, random: &random)
+            guard let pinned = context.cache.current.apps[app]?.app.secretVersions[name],
+                let version = secrets.versions[name], version != pinned
+            else { return nil }
+            return .changeSecret(app, secret: name, version: version)
+        }
+    }
+
+    /// Deletes a secret that no service uses.
+    package func delete(_ name: String, of app: String) async throws {
+        try await change(app) { secrets in
+            var random = RandomSource.system
+            try secrets.delete(name, random: &random)
+        }
+    }
+
+    /// Pins the secrets of a command's spec, and stores their new values. The caller holds the app's lock.
+    func prepare(_ command: AppCommand, input: SecretInput) async throws -> AppCommand {
+        var secrets = secrets(of: command.app)
+        let pinned = try pin(command, in: &secrets, input: input)
+        try await save(secrets)
+        return pinned
+    }
+
+    /// Pins the secrets for a dry run, which has only the names of the values that a deploy would upload.
+    func preview(_ command: AppCommand, uploading names: some Sequence<String>) throws -> AppCommand {
+        var secrets = secrets(of: command.app)
+        var input = SecretInput()
+        for name in names where secrets.versions[name] == nil { input.values[name] = [] }
+        return try pin(command, in: &secrets, input: input)
+    }
+
+    private func pin(_ command: AppCommand, in secrets: inout AppSecrets, input: SecretInput) throws -> AppCommand {
+        func pin(_ spec: App) throws -> App {
+            try secrets.pin(spec, isRollback: command.isRollback, input: input, now: context.clock.unixSeconds)
+        }
+        switch command {
+        case .deploy(let spec, let services): return .deploy(try pin(spec), keepingScaleOf: services)
+        case .update(let spec, let services): return .update(try pin(spec), keepingScaleOf: services)
+        case .rollback(let spec, let images, let revision):
+            return .rollback(try pin(spec), images: images, revision: revision)
+        case .addReplica(let id, let service, let node):
+            return .addReplica(id, try pin(App(name: id.app, services: [service])).services[0], node: node)
+        case .changeSecret, .scale, .stop, .start, .delete, .rollout: return command
+        }
+    }
+
+    private func change<Result: Sendable>(
+        _ app: String,
+        _ body: @escaping @Sendable (inout AppSecrets) throws -> Result
+    ) async throws -> Result {
+        try await context.withApp(app) {
+            try Requester.current.checkAccess(to: App(name: app))
+            try Requester.current.checkAccess(toExisting: context.cache.current.apps[app])
+            var secrets = secrets(of: app)
+            let result = try body(&secrets)
+            try await save(secrets)
+            return result
+        }
+    }
+
+    private func save(_ secrets: AppSecrets) async throws {
+        guard !secrets.changes.isEmpty, let stamp = try await context.store.write(secrets.changes).map(\.stamp).max()
+        else { return }
+        _ = await context.store.waitConverged(stamp, within: Self.replicationTimeout)
+    }
+}

@@ -1,0 +1,200 @@
+package import StellarCore
+package import StellarGossip
+package import StellarStore
+package import StellarSystem
+
+/// One version of a secret. It never changes.
+package struct SecretValue: Sendable, Hashable {
+    package var bytes: [UInt8]
+    /// When it was stored, in seconds since 1970.
+    package var createdAt: Int64
+
+    /// The time as decimal digits, a line feed, and the bytes.
+    static let codec = TableCodec<Self> {
+        Array("\($0.createdAt)\n".utf8) + $0.bytes
+    } decode: { bytes in
+        guard let end = bytes.firstIndex(of: 0x0A), let time = Int64(String(decoding: bytes[..<end], as: UTF8.self))
+        else { return nil }
+        return Self(bytes: Array(bytes[(end + 1)...]), createdAt: time)
+    }
+}
+
+/// The secrets of one app, and the store changes that update them.
+///
+/// A revision pins the version of each secret that it uses. While the app uses a secret, the pinned version is the current
+/// one, so a rollback also returns to the earlier value. ``Tables/secrets`` has the current version of the other secrets.
+package struct AppSecrets {
+    /// How long an unused version is kept, in seconds. A deploy that is still pulling images may need it.
+    private static let retention: Int64 = 3600
+    /// The most versions that an app's secrets can have together.
+    private static let maximumVersions = 500
+
+    private let app: String
+    private let desired: DesiredApp?
+    private let store: any StorePort
+    /// The current version of each secret, by name, including the ``changes``.
+    package private(set) var versions: [String: String]
+    /// The changes so far. The caller writes them in one transaction.
+    package private(set) var changes: [StoreChange] = []
+
+    /// - Parameter desired: the app's state; nil if the app does not exist.
+    package init(of app: String, desired: DesiredApp?, in store: any StorePort) {
+        self.app = app
+        self.desired = desired
+        self.store = store
+        let rows = store.rows(in: Tables.secrets, under: app)
+        versions = Dictionary(rows.map { ($0.key.child, $0.value) }) { first, _ in first }
+        for (name, version) in (desired?.app.secretVersions ?? [:]).sorted(by: <) where versions[name] != version {
+            if value(of: name, version: version) != nil {
+                // Remember the pinned version for when the app is deleted or stops using the secret.
+                changes.append(Tables.secrets.put(version, at: NestedKey(app, name)))
+            } else if versions[name] == nil {
+                continue
+            }
+            versions[name] = version
+        }
+    }
+
+    /// A secret's value; nil if it was deleted or has not reached this node.
+    package func value(of name: String, version: String?) -> SecretValue? {
+        version.flatMap { store.secret(name, version: $0, of: app) }
+    }
+
+    /// The services that use a secret, including the old revisions of a rollout.
+    package func users(of name: String) -> [String] {
+        Set((desired?.specs ?? []).flatMap(\.services).filter { $0.secretVersions[name] != nil }.map(\.name)).sorted()
+    }
+
+    /// Gives a secret a new version, unless it already has this value.
+    ///
+    /// - Parameter now: seconds since 1970.
+    package mutating func set(_ name: String, to bytes: [UInt8], now: Int64, random: inout RandomSource) throws(Cause) {
+        guard value(of: name, version: versions[name])?.bytes != bytes else { return }
+        try add(name, version: Self.text(random.bytes(8)), SecretValue(bytes: bytes, createdAt: now))
+    }
+
+    /// Generates the first value of a secret.
+    ///
+    /// The value is derived from the cluster's key. Nodes that generate it at the same time, or on both sides of a network
+    /// partition, therefore agree, and no database is initialized with a password that is later replaced.
+    package mutating func generate(_ name: String, key: GossipKey, now: Int64) throws(Cause) {
+        let seed = key.derived(for: "secret/\(app)/\(name)/\(store.get(app, from: Tables.secretSalts) ?? "")")
+        let value = SecretValue(bytes: Array(Self.text(seed.derived(for: "value").bytes).utf8), createdAt: now)
+        try add(name, version: Self.text(seed.derived(for: "version").bytes.prefix(8)), value)
+    }
+
+    /// Deletes all versions of a secret that no service uses.
+    package mutating func delete(_ name: String, random: inout RandomSource) throws(Cause) {
+        let users = users(of: name).map { "\(app).\($0)" }.joined(separator: ", ")
+        guard users.isEmpty else {
+            let advice = "remove it from the app file and deploy first"
+            throw Cause(.failedPrecondition, "secret \(app).\(name) is used by \(users); \(advice)")
+        }
+        guard versions.removeValue(forKey: name) != nil else {
+            throw Cause(.notFound, "secret \(app).\(name) not found")
+        }
+        changes += store.entries(in: Tables.secretValues, prefix: "\(app)/\(name)/").map { StoreChange($0.key, nil) }
+        changes.append(Tables.secrets.delete(NestedKey(app, name)))
+        changes.append(Tables.secretSalts.put(Self.text(random.bytes(16)), at: app))
+    }
+
+    /// A URL-safe text with one character for each byte, which keeps five of its bits.
+    package static func text(_ bytes: some Sequence<UInt8>) -> String {
+        let alphabet = Array("abcdefghijklmnopqrstuvwxyz234567".utf8)
+        return String(decoding: bytes.map { alphabet[Int($0 % 32)] }, as: UTF8.self)
+    }
+
+    private mutating func add(_ name: String, version: String, _ value: SecretValue) throws(Cause) {
+        if let problem = Secret.problem(withName: name) { throw Cause(.invalidArgument, problem) }
+        guard value.bytes.count <= Secret.maximumSize else {
+            let size = "\(value.bytes.count) bytes; the limit is \(Secret.maximumSize)"
+            throw Cause(.invalidArgument, "secret \(app).\(name) has \(size)")
+        }
+        guard versions[name] != nil || versions.count < Secret.maximumCount else {
+            let advice = "remove one with: sctl secrets rm \(app).NAME"
+            throw Cause(.resourceExhausted, "an app can have at most \(Secret.maximumCount) secrets; \(advice)")
+        }
+        let stored = store.rows(in: Tables.secretValues, under: app)
+        let specs = (desired?.specs ?? []) + AppHistory(of: app, in: store).revisions.map(\.app)
+        let needed = Set(([versions] + specs.map(\.secretVersions)).joined().map { "\($0.key)/\($0.value)" })
+        let expired = stored.filter {
+            !needed.contains($0.key.child) && $0.value.createdAt < value.createdAt - Self.retention
+        }
+        guard stored.count - expired.count < Self.maximumVersions else {
+            throw Cause(.resourceExhausted, "the secrets of \(app) have changed too often; try again in an hour")
+        }
+        let key = NestedKey(app, "\(name)/\(version)")
+        changes += expired.filter { $0.key != key }.map { Tables.secretValues.delete($0.key) }.filter {
+            !changes.contains($0)
+        }
+        changes.append(Tables.secretValues.put(value, at: key))
+        // If the app uses the secret, the new version becomes current only through a new revision.
+        if desired?.app.secretVersions[name] == nil {
+            changes.append(Tables.secrets.put(version, at: NestedKey(app, name)))
+        }
+        versions[name] = version
+    }
+}
+
+extension StorePort {
+    /// One version of an app's secret; nil if it was deleted or has not reached this node.
+    package func secret(_ name: String, version: String, of app: String) -> SecretValue? {
+        get(NestedKey(app, "\(name)/\(version)"), from: Tables.secretValues)
+    }
+}
+
+/// The secret values that come with a command, and the sources of new ones.
+package struct SecretInput: Sendable {
+    /// The new values, by name.
+    package var values: [String: [UInt8]]
+    /// The primary gossip key; nil in a cluster without one.
+    package var clusterKey: GossipKey?
+    package var random: RandomSource
+
+    package init(values: [String: [UInt8]] = [:], clusterKey: GossipKey? = nil, random: RandomSource = .system) {
+        self.values = values
+        self.clusterKey = clusterKey
+        self.random = random
+    }
+}
+
+extension AppSecrets {
+    /// Adds the values that a deploy uploads or generates, and returns its spec pinned to the current versions.
+    ///
+    /// - Parameter isRollback: keeps the versions that `spec` is pinned to, unless they were deleted.
+    /// - Throws: if a service uses a secret that has no value.
+    package mutating func pin(_ spec: App, isRollback: Bool, input: SecretInput, now: Int64) throws(Cause) -> App {
+        var random = input.random
+        for (name, bytes) in input.values.sorted(by: { $0.key < $1.key }) {
+            try set(name, to: bytes, now: now, random: &random)
+        }
+        for (name, source) in spec.secrets.sorted(by: { $0.key < $1.key }) {
+            guard source == .generate else {
+                let advice = "deploy the file with sctl, or send the value in the request's \"secrets\""
+                throw Cause(.invalidArgument, "secrets.\(name): only sctl can read a file or a variable; \(advice)")
+            }
+            // A pinned value that is missing here may still arrive, and must not be replaced.
+            guard !isRollback, versions[name] == nil, desired?.app.secretVersions[name] == nil else { continue }
+            try generate(name, key: input.clusterKey ?? GossipKey(using: &random), now: now)
+        }
+        let kept = isRollback ? spec.secretVersions.filter { value(of: $0.key, version: $0.value) != nil } : [:]
+        let pins = versions.merging(kept) { _, kept in kept }
+        let missing = Set(spec.services.flatMap(\.secretNames)).subtracting(pins.keys).sorted()
+        guard missing.isEmpty else {
+            let problems = missing.map { "secret \($0) is not set; set it with: sctl secrets set \(app).\($0)" }
+            throw Cause(.failedPrecondition, problems.joined(separator: "; "))
+        }
+        var pinned = spec.withoutSecretVersions
+        pinned.pinSecrets(to: pins)
+        return pinned
+    }
+}
+
+extension App {
+    /// The app as its file describes it, before a deploy pins its secrets.
+    package var withoutSecretVersions: App {
+        var app = self
+        for index in services.indices { app.services[index].secretVersions = [:] }
+        return app
+    }
+}
