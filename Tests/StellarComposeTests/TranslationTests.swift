@@ -1,0 +1,155 @@
+import FoundationEssentials
+import StellarCompose
+import StellarCore
+import Testing
+
+/// Translates compose files, and checks the app that the app file's decoder makes of the result.
+struct TranslationTests {
+    private struct Result {
+        var translation: ComposeTranslation
+        var sources: SourceMap
+
+        func messages(_ severity: Diagnostic.Severity) -> [String] {
+            translation.diagnostics.filter { $0.severity == severity }.map(sources.describe)
+        }
+
+        func app() throws -> App {
+            try #require(messages(.error) == [])
+            return try AppSpec(translation.document).app
+        }
+    }
+
+    private func translate(_ text: String, files: [String: String] = [:], volumes: Set<String> = []) -> Result {
+        var contents = ["/my_shop/compose.yaml": text]
+        for (path, content) in files { contents["/my_shop/\(path)"] = content }
+        let disk = MemoryFiles(contents: contents)
+        let project = ComposeLoader(workingDirectory: "/my_shop", environment: [:], files: disk).load()
+        return Result(
+            translation: ComposeTranslation(project, files: disk, existingVolumes: volumes),
+            sources: project.sources
+        )
+    }
+
+    /// Each case is the keys of a compose service, and the fields that the same service has in an app file.
+    @Test(arguments: [
+        ("command: sh -c 'a b', user: 33, working_dir: /w", #""process": {"command": ["sh", "-c", "a b"], "user": "33", "workdir": "/w"}"#),
+        ("entrypoint: '', command: [a]", #""process": {"args": ["a"]}"#),
+        ("environment: {A: 1, B: ''}", #""process": {"env": ["A=1", "B="]}"#),
+        ("shm_size: 64MB, mem_limit: 1.5g, cpus: 0.5", #""shm_size": "64MiB", "resources": {"memory": "1536MiB", "cpu": 0.5}"#),
+        ("deploy: {resources: {limits: {cpus: '0', memory: '0'}}}", #""init": false"#),
+        ("read_only: yes, tty: 'true', cap_drop: [ALL]", #""read_only": true, "tty": true, "capabilities": {"drop": ["ALL"]}"#),
+        ("security_opt: ['no-new-privileges:true']", #""no_new_privileges": true"#),
+        ("ulimits: {nofile: {soft: '10', hard: 20}, memlock: -1}", #""ulimits": {"nofile": {"soft": 10, "hard": 20}, "memlock": "unlimited"}"#),
+        ("restart: no", #""restart": false"#),
+        ("restart: 'on-failure:5'", #""restart": {"condition": "on-failure", "max_retries": 5}"#),
+        ("ports: ['127.0.0.1:8080:80', '53:53/udp', 3000]", #""ports": ["127.0.0.1:8080:80", "53:53/udp", "3000"]"#),
+        ("ports: ['80:80'], x-ports: ['a.test:80/https']", #""endpoints": ["a.test:80/https"]"#),
+        ("x-ports: ['a.test:80', '81:80@host']", #""endpoints": ["a.test:80/https"], "ports": [{"port": "81:80", "mode": "host"}]"#),
+        ("network_mode: host, ports: ['80:80']", #""network": "host""#),
+        ("container_name: My_Web, hostname: www", #""aliases": ["My_Web", "www"], "hostname": "www""#),
+        ("volumes: ['db_data:/d', /cache]", #""volumes": ["db-data:/d", {"name": "web-cache", "destination": "/cache", "scope": "replica"}]"#),
+        ("volumes: ['/srv/a:/a', '/srv/b:/b:ro']", #""mounts": [{"source": "/srv/a", "destination": "/a", "create": true}, {"source": "/srv/b", "destination": "/b", "options": ["ro"]}]"#),
+        ("tmpfs: '/t:size=1m'", #""mounts": [{"type": "tmpfs", "destination": "/t", "options": ["size=1m"]}]"#),
+        ("healthcheck: {test: a b, interval: 5s}", #""health_check": {"command": ["/bin/sh", "-c", "a b"], "interval": "5s", "timeout": "30s", "start_period": "2m"}"#),
+        ("healthcheck: {disable: true}", #""health_check": {"type": "none"}"#),
+        ("logging: {options: {max-size: 10m, max-file: '3'}}", #""logging": {"max_size": "10MiB", "max_files": 3}"#),
+        ("deploy: {replicas: 3, update_config: {order: stop-first}}", #""replicas": 3, "update": {"order": "stop_first"}"#),
+        ("deploy: {placement: {constraints: [node.labels.a.b == c, node.role == manager]}}", #""placement_preference": {"labels": {"a.b": "c"}}"#),
+        ("pre_start: [{command: a b, environment: [A=1]}]", #""pre_start": [{"command": ["a", "b"], "env": ["A=1"]}]"#),
+        ("user: a, x-stellar: {lost_after: 5s, process: {workdir: /w}}", #""lost_after": "5s", "process": {"user": "a", "workdir": "/w"}"#),
+    ])
+    func aServiceKeepsItsMeaning(keys: String, fields: String) throws {
+        let expected = try AppFile.parse(
+            #"{"name": "my-shop", "services": [{"name": "web", "image": "x", "stop_grace_period": "10s", \#(fields)}]}"#
+        )
+        #expect(try translate("services: {web: {image: x, \(keys)}}").app() == expected)
+    }
+
+    @Test func namesAndOrderSurvive() throws {
+        let app = try translate(
+            """
+            services:
+              DB.main: {image: db, networks: {default: {aliases: [pg]}}}
+              run_migrations: {image: app, depends_on: [DB.main], restart: "no"}
+              web:
+                image: app
+                links: ["DB.main:database"]
+                depends_on: {run_migrations: {condition: service_completed_successfully}}
+            x-jobs:
+              report: {image: app, triggers: {schedule: [{cron: "0 3 * * *", timezone: Europe/Berlin}]}}
+            """
+        ).app()
+        #expect(app.service(named: "db-main")?.aliases == ["DB.main", "pg", "database"])
+        #expect(app.service(named: "run-migrations")?.job?.runsOnDeploy == true)
+        #expect(app.service(named: "web")?.dependsOn == ["run-migrations": .completed, "db-main": .started])
+        #expect(app.service(named: "report")?.job?.timeZone == "Europe/Berlin")
+    }
+
+    @Test func aProjectPathBecomesAVolumeOrIsShipped() throws {
+        let text = "services: {web: {image: x, volumes: ['./a.conf:/a', './html:/h:ro', './empty:/e', './data:/var/lib/db']}}"
+        var files = ["a.conf": "a", "html/index.html": "b", "empty/": ""]
+        let first = try translate(text, files: files).app().services[0]
+        #expect(first.volumes.map(\.name) == ["dir-empty", "dir-data"])
+        #expect(first.files.map(\.destination) == ["/a", "/h"])
+
+        // The user has since run the project with Docker on their laptop.
+        files["data/table"] = "rows"
+        #expect(try translate(text, files: files, volumes: ["dir-data"]).app().services[0] == first)
+        #expect(translate(text, files: files).messages(.error).first?.contains("seems to hold") == true)
+    }
+
+    @Test func allProblemsAreReportedAtOnceWithTheirPositions() {
+        let result = translate(
+            """
+            version: "3"
+            services:
+              web:
+                build: .
+                enviroment: [A=1]
+                expose: [80]
+                volumes:
+                  - /var/run/docker.sock:/var/run/docker.sock
+                  - ./missing.conf:/etc/a.conf
+                stop_grace_period: soon
+              db:
+                image: db
+                deploy: {replicas: 2, colour: red}
+                volumes: [data:/data]
+                x-port: []
+            networks:
+              back: {internal: true}
+            """
+        )
+        let errors = [
+            "compose.yaml:4:5: services.web.build: is not supported; build the image",
+            "compose.yaml:5:5: services.web.enviroment: is not a supported key; did you mean \"environment\"?",
+            "compose.yaml:8:9: services.web.volumes: nodes have no Docker socket",
+            "compose.yaml:9:9: services.web.volumes: ./missing.conf does not exist",
+            "compose.yaml:10:24: services.web.stop_grace_period: ",
+            "compose.yaml:13:27: services.db.deploy.colour: is not a supported key",
+            "compose.yaml:14:15: services.db.volumes: 2 replicas would write",
+        ]
+        #expect(result.messages(.error).elementsEqual(errors) { $0.hasPrefix($1) }, "\(result.messages(.error))")
+        let warnings = ["did you mean \"x-ports\"", "internal: is not enforced"]
+        #expect(result.messages(.warning).elementsEqual(warnings) { $0.contains($1) }, "\(result.messages(.warning))")
+        #expect(result.translation.diagnostics.filter { $0.severity == .ignored }.map(\.message) == ["version", "expose", "networks"])
+    }
+
+    @Test(arguments: [
+        ("services: {a_b: {image: x}, a-b: {image: x}}", "same name"),
+        ("services: {a: {image: x, volumes: ['a_b:/1', 'a-b:/2']}}", "the same volume"),
+        ("services: {a: {image: x, volumes: ['./d:/1', './d/e:/2']}}", "one contains the other"),
+        ("services: {a: {image: x, volumes: ['d:/d']}}\nvolumes: {d: {external: true}}", "sctl volumes restore"),
+        ("services: {a: {image: x, secrets: [key]}}", "is not declared"),
+        ("services: {a: {image: x, pid: host}}", "own namespaces"),
+    ])
+    func aFileWhoseMeaningWouldChangeIsRefused(text: String, message: String) {
+        #expect(translate(text).messages(.error).contains { $0.contains(message) }, "\(translate(text).messages(.error))")
+    }
+
+    @Test func theGuideHasTheCurrentSupportTable() throws {
+        let root = URL(filePath: #filePath).appending(path: "../../..").standardized
+        let guide = String(decoding: try Data(contentsOf: root.appending(path: "Docs/Compose.md")), as: UTF8.self)
+        #expect(guide.hasSuffix(ComposeKey.table), "replace the table at the end of Docs/Compose.md with:\n\(ComposeKey.table)")
+    }
+}
