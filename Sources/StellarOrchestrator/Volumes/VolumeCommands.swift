@@ -169,7 +169,9 @@ package struct VolumeCommands: Sendable {
                 problem ?? "no reachable node has a copy of volume \(first.volume) (see: sctl volumes list)"
             )
         }
-        let group = all.filter { $0.condition != .ready || $0.primary?.node != node }
+        // If only some volumes of the group are broken, the others keep their primaries.
+        let broken = all.filter { $0.condition != .ready }
+        let group = broken.isEmpty ? all.filter { $0.primary?.node != node } : broken
         guard !group.isEmpty else {
             throw AppError(.alreadyExists, "\(node) already has the primary of volume \(first.volume)")
         }

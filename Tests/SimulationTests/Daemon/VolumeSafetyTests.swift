@@ -295,6 +295,20 @@ struct VolumeSafetyTests {
         }
     }
 
+    @Test func promotingABrokenVolumeLeavesTheRestOfItsGroupAlone() async throws {
+        let app = DatabaseCluster.shop { $0.volumes.append(Volume(name: "logs", destination: "/logs")) }
+        try await DatabaseCluster.with(app) { test in
+            test.run(.copy("shop.data", to: "n1"))
+            test.cluster.loseVolumes(of: 0)
+            test.cluster.restart(0)
+            test.wait(60)
+            test.attempt { try await OperatorCommand.reset("shop.logs", node: "n2").run(with: $0.volumes) }
+            test.attempt { try await OperatorCommand.promote("shop.data", node: "n1").run(with: $0.volumes) }
+            test.run { _ = try await $0.volumes.move("shop.data", to: "n2") { _ in } }
+            test.expect(test.running, ["shop.db.0 on n2"])
+        }
+    }
+
     @Test func aDeployDoesNotSwitchToAnotherExistingVolume() async throws {
         try await DatabaseCluster.with { test in
             test.run { _ = try await $0.volumes.create("shop.leftover", on: "n0") }
