@@ -53,6 +53,18 @@ struct DeployOutcomeTests {
             let log = try await first.sctl("logs", "web.main.0")
             #expect(log.hasPrefix("version one\n101\n") && log.contains("no newline"), "\(log)")
 
+            let worker = first.file("worker.json", shellApp("worker", image, "echo bye; sleep 2; exit 1", ""))
+            for _ in 0..<2 {
+                let looping = try await first.run("deploy", "-f", worker)
+                #expect(looping.status == 9 && looping.errors.contains("| bye"), "\(looping)")
+            }
+
+            // This host gets no certificate, so the proxy cannot serve it yet.
+            let endpoint = #", "endpoints": ["pending.example.org:8080/https"], "health_check": {"command": ["true"]}"#
+            let hidden = shellApp("pending", image, "exec httpd -f -p 127.0.0.1:8080", endpoint)
+            let pending = try await first.run("deploy", "-f", first.file("pending.json", hidden))
+            #expect(pending.status == 9 && pending.errors.contains("cannot reach pending.main"), "\(pending)")
+
             cluster.nodes[1].kill()
             try await eventually("the node is down") {
                 try await first.sctl("cluster", "nodes").contains("dead") ? true : nil

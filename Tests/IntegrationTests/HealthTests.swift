@@ -107,9 +107,8 @@ struct HealthTests {
             }
             try await set(node, "shop.web.0", "touch")
             try await eventually("it is healthy") { try await health(node).first == "healthy" ? true : nil }
-            let before = try await tasks(node)
+            try await node.sctl("rm", "shop")
 
-            // Another check needs no new process.
             let command = #""health_check": {"command": ["false"], "interval": "100ms", "retries": 2}"#
             #expect(try await node.run("apps", "create", "-f", try file(command)).status == 9)
             let reason = "unhealthy (false ended with status 1; it is not restarted: the restart policy is never)"
@@ -118,6 +117,9 @@ struct HealthTests {
             #expect(
                 try await node.sctl("why", "shop.web.0").contains("shop.web.0 is unhealthy, so it gets no requests")
             )
+
+            // Turning the check off needs no new process.
+            let before = try await tasks(node)
             try await node.sctl("apps", "create", "-f", try file(#""health_check": {"type": "none"}"#))
             #expect(try await health(node).isEmpty)
             #expect(try await node.lookUp("tasks.shop.web.stellar").count == 2)

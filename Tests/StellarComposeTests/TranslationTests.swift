@@ -32,31 +32,64 @@ struct TranslationTests {
 
     /// Each case is the keys of a compose service, and the fields that the same service has in an app file.
     @Test(arguments: [
-        ("command: sh -c 'a b', user: 33, working_dir: /w", #""process": {"command": ["sh", "-c", "a b"], "user": "33", "workdir": "/w"}"#),
+        (
+            "command: sh -c 'a b', user: 33, working_dir: /w",
+            #""process": {"command": ["sh", "-c", "a b"], "user": "33", "workdir": "/w"}"#
+        ),
         ("entrypoint: '', command: [a]", #""process": {"args": ["a"]}"#),
         ("environment: {A: 1, B: ''}", #""process": {"env": ["A=1", "B="]}"#),
-        ("shm_size: 64MB, mem_limit: 1.5g, cpus: 0.5", #""shm_size": "64MiB", "resources": {"memory": "1536MiB", "cpu": 0.5}"#),
+        (
+            "shm_size: 64MB, mem_limit: 1.5g, cpus: 0.5",
+            #""shm_size": "64MiB", "resources": {"memory": "1536MiB", "cpu": 0.5}"#
+        ),
         ("deploy: {resources: {limits: {cpus: '0', memory: '0'}}}", #""init": false"#),
-        ("read_only: yes, tty: 'true', cap_drop: [ALL]", #""read_only": true, "tty": true, "capabilities": {"drop": ["ALL"]}"#),
+        (
+            "read_only: yes, tty: 'true', cap_drop: [ALL]",
+            #""read_only": true, "tty": true, "capabilities": {"drop": ["ALL"]}"#
+        ),
         ("security_opt: ['no-new-privileges:true']", #""no_new_privileges": true"#),
-        ("ulimits: {nofile: {soft: '10', hard: 20}, memlock: -1}", #""ulimits": {"nofile": {"soft": 10, "hard": 20}, "memlock": "unlimited"}"#),
+        (
+            "ulimits: {nofile: {soft: '10', hard: 20}, memlock: -1}",
+            #""ulimits": {"nofile": {"soft": 10, "hard": 20}, "memlock": "unlimited"}"#
+        ),
         ("restart: no", #""restart": false"#),
         ("restart: 'on-failure:5'", #""restart": {"condition": "on-failure", "max_retries": 5}"#),
         ("ports: ['127.0.0.1:8080:80', '53:53/udp', 3000]", #""ports": ["127.0.0.1:8080:80", "53:53/udp", "3000"]"#),
         ("ports: ['80:80'], x-ports: ['a.test:80/https']", #""endpoints": ["a.test:80/https"]"#),
-        ("x-ports: ['a.test:80', '81:80@host']", #""endpoints": ["a.test:80/https"], "ports": [{"port": "81:80", "mode": "host"}]"#),
+        (
+            "x-ports: ['a.test:80', '81:80@host']",
+            #""endpoints": ["a.test:80/https"], "ports": [{"port": "81:80", "mode": "host"}]"#
+        ),
         ("network_mode: host, ports: ['80:80']", #""network": "host""#),
         ("container_name: My_Web, hostname: www", #""aliases": ["My_Web", "www"], "hostname": "www""#),
-        ("volumes: ['db_data:/d', /cache]", #""volumes": ["db-data:/d", {"name": "web-cache", "destination": "/cache", "scope": "replica"}]"#),
-        ("volumes: ['/srv/a:/a', '/srv/b:/b:ro']", #""mounts": [{"source": "/srv/a", "destination": "/a", "create": true}, {"source": "/srv/b", "destination": "/b", "options": ["ro"]}]"#),
+        (
+            "volumes: ['db_data:/d', /cache]",
+            #""volumes": ["db-data:/d", {"name": "web-cache", "destination": "/cache", "scope": "replica"}]"#
+        ),
+        (
+            "volumes: ['/srv/a:/a', '/srv/b:/b:ro']",
+            #""mounts": [{"source": "/srv/a", "destination": "/a", "create": true}, {"source": "/srv/b", "destination": "/b", "options": ["ro"]}]"#
+        ),
         ("tmpfs: '/t:size=1m'", #""mounts": [{"type": "tmpfs", "destination": "/t", "options": ["size=1m"]}]"#),
-        ("healthcheck: {test: a b, interval: 5s}", #""health_check": {"command": ["/bin/sh", "-c", "a b"], "interval": "5s", "timeout": "30s", "start_period": "2m"}"#),
+        (
+            "healthcheck: {test: a b, interval: 5s}",
+            #""health_check": {"command": ["/bin/sh", "-c", "a b"], "interval": "5s", "timeout": "30s", "start_period": "2m"}"#
+        ),
         ("healthcheck: {disable: true}", #""health_check": {"type": "none"}"#),
         ("logging: {options: {max-size: 10m, max-file: '3'}}", #""logging": {"max_size": "10MiB", "max_files": 3}"#),
-        ("deploy: {replicas: 3, update_config: {order: stop-first}}", #""replicas": 3, "update": {"order": "stop_first"}"#),
-        ("deploy: {placement: {constraints: [node.labels.a.b == c, node.role == manager]}}", #""placement_preference": {"labels": {"a.b": "c"}}"#),
+        (
+            "deploy: {replicas: 3, update_config: {order: stop-first}}",
+            #""replicas": 3, "update": {"order": "stop_first"}"#
+        ),
+        (
+            "deploy: {placement: {constraints: [node.labels.a.b == c, node.role == manager]}}",
+            #""placement_preference": {"labels": {"a.b": "c"}}"#
+        ),
         ("pre_start: [{command: a b, environment: [A=1]}]", #""pre_start": [{"command": ["a", "b"], "env": ["A=1"]}]"#),
-        ("user: a, x-stellar: {lost_after: 5s, process: {workdir: /w}}", #""lost_after": "5s", "process": {"user": "a", "workdir": "/w"}"#),
+        (
+            "user: a, x-stellar: {lost_after: 5s, process: {workdir: /w}}",
+            #""lost_after": "5s", "process": {"user": "a", "workdir": "/w"}"#
+        ),
     ])
     func aServiceKeepsItsMeaning(keys: String, fields: String) throws {
         let expected = try AppFile.parse(
@@ -86,7 +119,8 @@ struct TranslationTests {
     }
 
     @Test func aProjectPathBecomesAVolumeOrIsShipped() throws {
-        let text = "services: {web: {image: x, volumes: ['./a.conf:/a', './html:/h:ro', './empty:/e', './data:/var/lib/db']}}"
+        let text =
+            "services: {web: {image: x, volumes: ['./a.conf:/a', './html:/h:ro', './empty:/e', './data:/var/lib/db']}}"
         var files = ["a.conf": "a", "html/index.html": "b", "empty/": ""]
         let first = try translate(text, files: files).app().services[0]
         #expect(first.volumes.map(\.name) == ["dir-empty", "dir-data"])
@@ -132,7 +166,11 @@ struct TranslationTests {
         #expect(result.messages(.error).elementsEqual(errors) { $0.hasPrefix($1) }, "\(result.messages(.error))")
         let warnings = ["did you mean \"x-ports\"", "internal: is not enforced"]
         #expect(result.messages(.warning).elementsEqual(warnings) { $0.contains($1) }, "\(result.messages(.warning))")
-        #expect(result.translation.diagnostics.filter { $0.severity == .ignored }.map(\.message) == ["version", "expose", "networks"])
+        #expect(
+            result.translation.diagnostics.filter { $0.severity == .ignored }.map(\.message) == [
+                "version", "expose", "networks",
+            ]
+        )
     }
 
     @Test(arguments: [
@@ -144,12 +182,18 @@ struct TranslationTests {
         ("services: {a: {image: x, pid: host}}", "own namespaces"),
     ])
     func aFileWhoseMeaningWouldChangeIsRefused(text: String, message: String) {
-        #expect(translate(text).messages(.error).contains { $0.contains(message) }, "\(translate(text).messages(.error))")
+        #expect(
+            translate(text).messages(.error).contains { $0.contains(message) },
+            "\(translate(text).messages(.error))"
+        )
     }
 
     @Test func theGuideHasTheCurrentSupportTable() throws {
         let root = URL(filePath: #filePath).appending(path: "../../..").standardized
         let guide = String(decoding: try Data(contentsOf: root.appending(path: "Docs/Compose.md")), as: UTF8.self)
-        #expect(guide.hasSuffix(ComposeKey.table), "replace the table at the end of Docs/Compose.md with:\n\(ComposeKey.table)")
+        #expect(
+            guide.hasSuffix(ComposeKey.table),
+            "replace the table at the end of Docs/Compose.md with:\n\(ComposeKey.table)"
+        )
     }
 }

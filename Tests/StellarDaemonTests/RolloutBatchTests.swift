@@ -105,7 +105,7 @@ import Testing
     @Test func aChangeThatNeedsNoNewProcessIsNoRollout() throws {
         let before = try desired(app(3, "v1"))
         let new = app(3, "v1") {
-            $0.healthCheck = HealthCheck(probe: .tcp(port: 80))
+            $0.lostAfter = .seconds(5)
             $0.update.maxParallel = 2
         }
         #expect(try desired(new, keeping: before.assignment).rollout(from: before).rollout == nil)

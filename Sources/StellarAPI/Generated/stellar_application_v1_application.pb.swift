@@ -71,6 +71,9 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
   public var allowEmptyVolumes: Bool = false
 
+  /// With CreateStream: a new replica that has no check and no TCP port must run for five seconds, as in a rolling update.
+  public var watchStartup: Bool = false
+
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
   public var secrets: Dictionary<String,Data> = [:]
 
@@ -169,57 +172,67 @@ public nonisolated struct ApplicationListRequest: Sendable {
   public init() {}
 }
 
-public nonisolated struct ApplicationApp: Sendable {
+public nonisolated struct ApplicationApp: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  public var name: String = String()
+  public var name: String {
+    get {_storage._name}
+    set {_uniqueStorage()._name = newValue}
+  }
 
   /// One per container.
-  public var services: [RuntimeService] = []
+  public var services: [RuntimeService] {
+    get {_storage._services}
+    set {_uniqueStorage()._services = newValue}
+  }
 
-  public var labels: [String] = []
+  public var labels: [String] {
+    get {_storage._labels}
+    set {_uniqueStorage()._labels = newValue}
+  }
 
   public var createdAt: SwiftProtobuf.Google_Protobuf_Timestamp {
-    get {_createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
-    set {_createdAt = newValue}
+    get {_storage._createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
+    set {_uniqueStorage()._createdAt = newValue}
   }
   /// Returns true if `createdAt` has been explicitly set.
-  public var hasCreatedAt: Bool {self._createdAt != nil}
+  public var hasCreatedAt: Bool {_storage._createdAt != nil}
   /// Clears the value of `createdAt`. Subsequent reads from it will return its default value.
-  public mutating func clearCreatedAt() {self._createdAt = nil}
+  public mutating func clearCreatedAt() {_uniqueStorage()._createdAt = nil}
 
   /// Only in the response of Get: a request that creates this app. Its spec is the app file.
   public var definition: ApplicationCreateRequest {
-    get {_definition ?? ApplicationCreateRequest()}
-    set {_definition = newValue}
+    get {_storage._definition ?? ApplicationCreateRequest()}
+    set {_uniqueStorage()._definition = newValue}
   }
   /// Returns true if `definition` has been explicitly set.
-  public var hasDefinition: Bool {self._definition != nil}
+  public var hasDefinition: Bool {_storage._definition != nil}
   /// Clears the value of `definition`. Subsequent reads from it will return its default value.
-  public mutating func clearDefinition() {self._definition = nil}
+  public mutating func clearDefinition() {_uniqueStorage()._definition = nil}
 
   /// Present while its replicas change to a new form.
   public var rollout: ApplicationRollout {
-    get {_rollout ?? ApplicationRollout()}
-    set {_rollout = newValue}
+    get {_storage._rollout ?? ApplicationRollout()}
+    set {_uniqueStorage()._rollout = newValue}
   }
   /// Returns true if `rollout` has been explicitly set.
-  public var hasRollout: Bool {self._rollout != nil}
+  public var hasRollout: Bool {_storage._rollout != nil}
   /// Clears the value of `rollout`. Subsequent reads from it will return its default value.
-  public mutating func clearRollout() {self._rollout = nil}
+  public mutating func clearRollout() {_uniqueStorage()._rollout = nil}
 
   /// Why the form from before runs instead of the newest one; empty where that is not so.
-  public var rollbackReason: String = String()
+  public var rollbackReason: String {
+    get {_storage._rollbackReason}
+    set {_uniqueStorage()._rollbackReason = newValue}
+  }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
-  fileprivate var _definition: ApplicationCreateRequest? = nil
-  fileprivate var _rollout: ApplicationRollout? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
 }
 
 public nonisolated struct ApplicationRollout: Sendable {
@@ -677,7 +690,7 @@ nonisolated extension ApplicationInfoResponse: SwiftProtobuf.Message, SwiftProto
 
 nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".CreateRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{2}\u{8}files\0\u{2}\u{a}secrets\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}labels\0\u{1}services\0\u{4}a\u{1}keep_images\0\u{1}spec\0\u{3}allow_empty_volumes\0\u{3}watch_startup\0\u{2}\u{7}files\0\u{2}\u{a}secrets\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -691,6 +704,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
       case 100: try { try decoder.decodeSingularBoolField(value: &self.keepImages) }()
       case 101: try { try decoder.decodeSingularStringField(value: &self.spec) }()
       case 102: try { try decoder.decodeSingularBoolField(value: &self.allowEmptyVolumes) }()
+      case 103: try { try decoder.decodeSingularBoolField(value: &self.watchStartup) }()
       case 110: try { try decoder.decodeRepeatedBytesField(value: &self.files) }()
       case 120: try { try decoder.decodeMapField(fieldType: SwiftProtobuf._ProtobufMap<SwiftProtobuf.ProtobufString,SwiftProtobuf.ProtobufBytes>.self, value: &self.secrets) }()
       default: break
@@ -717,6 +731,9 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if self.allowEmptyVolumes != false {
       try visitor.visitSingularBoolField(value: self.allowEmptyVolumes, fieldNumber: 102)
     }
+    if self.watchStartup != false {
+      try visitor.visitSingularBoolField(value: self.watchStartup, fieldNumber: 103)
+    }
     if !self.files.isEmpty {
       try visitor.visitRepeatedBytesField(value: self.files, fieldNumber: 110)
     }
@@ -733,6 +750,7 @@ nonisolated extension ApplicationCreateRequest: SwiftProtobuf.Message, SwiftProt
     if lhs.spec != rhs.spec {return false}
     if lhs.keepImages != rhs.keepImages {return false}
     if lhs.allowEmptyVolumes != rhs.allowEmptyVolumes {return false}
+    if lhs.watchStartup != rhs.watchStartup {return false}
     if lhs.secrets != rhs.secrets {return false}
     if lhs.files != rhs.files {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
@@ -928,61 +946,109 @@ nonisolated extension ApplicationApp: SwiftProtobuf.Message, SwiftProtobuf._Mess
   public static let protoMessageName: String = _protobuf_package + ".App"
   public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}services\0\u{2}b\u{1}labels\0\u{3}created_at\0\u{1}definition\0\u{1}rollout\0\u{3}rollback_reason\0")
 
+  fileprivate class _StorageClass {
+    var _name: String = String()
+    var _services: [RuntimeService] = []
+    var _labels: [String] = []
+    var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
+    var _definition: ApplicationCreateRequest? = nil
+    var _rollout: ApplicationRollout? = nil
+    var _rollbackReason: String = String()
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _name = source._name
+      _services = source._services
+      _labels = source._labels
+      _createdAt = source._createdAt
+      _definition = source._definition
+      _rollout = source._rollout
+      _rollbackReason = source._rollbackReason
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
+
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularStringField(value: &self.name) }()
-      case 2: try { try decoder.decodeRepeatedMessageField(value: &self.services) }()
-      case 100: try { try decoder.decodeRepeatedStringField(value: &self.labels) }()
-      case 101: try { try decoder.decodeSingularMessageField(value: &self._createdAt) }()
-      case 102: try { try decoder.decodeSingularMessageField(value: &self._definition) }()
-      case 103: try { try decoder.decodeSingularMessageField(value: &self._rollout) }()
-      case 104: try { try decoder.decodeSingularStringField(value: &self.rollbackReason) }()
-      default: break
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularStringField(value: &_storage._name) }()
+        case 2: try { try decoder.decodeRepeatedMessageField(value: &_storage._services) }()
+        case 100: try { try decoder.decodeRepeatedStringField(value: &_storage._labels) }()
+        case 101: try { try decoder.decodeSingularMessageField(value: &_storage._createdAt) }()
+        case 102: try { try decoder.decodeSingularMessageField(value: &_storage._definition) }()
+        case 103: try { try decoder.decodeSingularMessageField(value: &_storage._rollout) }()
+        case 104: try { try decoder.decodeSingularStringField(value: &_storage._rollbackReason) }()
+        default: break
+        }
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    if !self.name.isEmpty {
-      try visitor.visitSingularStringField(value: self.name, fieldNumber: 1)
-    }
-    if !self.services.isEmpty {
-      try visitor.visitRepeatedMessageField(value: self.services, fieldNumber: 2)
-    }
-    if !self.labels.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.labels, fieldNumber: 100)
-    }
-    try { if let v = self._createdAt {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
-    } }()
-    try { if let v = self._definition {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 102)
-    } }()
-    try { if let v = self._rollout {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 103)
-    } }()
-    if !self.rollbackReason.isEmpty {
-      try visitor.visitSingularStringField(value: self.rollbackReason, fieldNumber: 104)
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      if !_storage._name.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._name, fieldNumber: 1)
+      }
+      if !_storage._services.isEmpty {
+        try visitor.visitRepeatedMessageField(value: _storage._services, fieldNumber: 2)
+      }
+      if !_storage._labels.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._labels, fieldNumber: 100)
+      }
+      try { if let v = _storage._createdAt {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 101)
+      } }()
+      try { if let v = _storage._definition {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 102)
+      } }()
+      try { if let v = _storage._rollout {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 103)
+      } }()
+      if !_storage._rollbackReason.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._rollbackReason, fieldNumber: 104)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: ApplicationApp, rhs: ApplicationApp) -> Bool {
-    if lhs.name != rhs.name {return false}
-    if lhs.services != rhs.services {return false}
-    if lhs.labels != rhs.labels {return false}
-    if lhs._createdAt != rhs._createdAt {return false}
-    if lhs._definition != rhs._definition {return false}
-    if lhs._rollout != rhs._rollout {return false}
-    if lhs.rollbackReason != rhs.rollbackReason {return false}
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._name != rhs_storage._name {return false}
+        if _storage._services != rhs_storage._services {return false}
+        if _storage._labels != rhs_storage._labels {return false}
+        if _storage._createdAt != rhs_storage._createdAt {return false}
+        if _storage._definition != rhs_storage._definition {return false}
+        if _storage._rollout != rhs_storage._rollout {return false}
+        if _storage._rollbackReason != rhs_storage._rollbackReason {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

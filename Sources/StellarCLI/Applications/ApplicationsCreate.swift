@@ -27,13 +27,18 @@ struct ApplicationsCreate: Verb {
     @OptionGroup var waiting: WaitOption
     @OptionGroup var volumes: EmptyVolumesOption
 
-    func run() async throws {
+    func run() async throws { try await deploy(watchesStartup: false) }
+
+    /// - Parameter watchesStartup: whether to wait five seconds for new replicas that have no check. The original `apps create`
+    ///   does not.
+    func deploy(watchesStartup: Bool) async throws {
         // Validate all files before deploying any of them.
         let requests = try await input.documents(console: console, volumes: volumeNames).map {
             try $0.request(console: console)
         }
         for var request in requests {
             request.allowEmptyVolumes = volumes.allowEmptyVolumes
+            request.watchStartup = watchesStartup
             try await create(request)
         }
     }

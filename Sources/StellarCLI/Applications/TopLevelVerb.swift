@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// Offers a command of the `apps` group at the top level, such as `sctl deploy` for `sctl deploy`.
+/// Offers a command of the `apps` group at the top level, such as `sctl ls` for `sctl apps list`.
 struct TopLevelVerb<Command: Verb>: Verb {
     static var configuration: CommandConfiguration {
         let original = Command.configuration
@@ -20,5 +20,8 @@ struct TopLevelVerb<Command: Verb>: Verb {
 
     var globals: GlobalOptions { command.globals }
 
-    mutating func run() async throws { try await command.run() }
+    mutating func run() async throws {
+        guard let create = command as? ApplicationsCreate else { return try await command.run() }
+        try await create.deploy(watchesStartup: true)
+    }
 }

@@ -95,6 +95,12 @@ package enum SctlMain {
         let hint = Sctl.fullMessage(for: error).split(separator: "\n").last { $0.contains("See '") }
         guard let hint else { return Failure(message) }
         let command = hint.drop { $0 != "'" }.dropFirst().prefix { $0 != "'" }
-        return Failure("\(message) (see: \(command))")
+        // For a top-level verb, that line also has the name of the command that the verb wraps.
+        guard
+            case .parse(let path, _) = CommandTopics.find(
+                command.split(separator: " ").dropFirst().dropLast().map(String.init)
+            )
+        else { return Failure("\(message) (see: \(command))") }
+        return Failure("\(message) (see: \((["sctl"] + path).joined(separator: " ")) --help)")
     }
 }

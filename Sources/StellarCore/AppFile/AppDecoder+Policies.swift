@@ -76,6 +76,12 @@ extension AppDecoder {
             reader.duration(inner, "min_healthy_time", in: .zero...Self.longestUpdate)
         policy.progressDeadline =
             reader.duration(inner, "progress_deadline", in: .seconds(1)...Self.longestUpdate) ?? policy.progressDeadline
+        if reader.appliesLimits, policy.minHealthyTime ?? .zero >= policy.progressDeadline,
+            inner.node("progress_deadline") != nil
+        {
+            let message = "must be longer than \"min_healthy_time\", or no replica can become ready in time"
+            reader.report(inner.path("progress_deadline"), at: inner.offset("progress_deadline"), message)
+        }
         policy.onFailure = choice(inner, "on_failure", "an answer to a failure") ?? policy.onFailure
         return policy
     }

@@ -223,7 +223,11 @@ package struct DocumentReader {
         guard let node = fields.node(name) else { return [] }
         guard case .array(let elements) = node.value else {
             var fix: String?
-            if case .string(let text) = node.value { fix = "write a list: [\(quoted(text))]" }
+            if case .string(let text) = node.value {
+                let isCommand = ["args", "command", "entrypoint"].contains(name)
+                let items = isCommand ? text.split(separator: " ").prefix(8) : [text[...]]
+                fix = "write a list: [\(items.map { quoted($0) }.joined(separator: ", "))]"
+            }
             expected("a list of \(what)", node, fields.path(name), fix: fix)
             return []
         }

@@ -171,6 +171,7 @@ struct ApplicationService: Sendable {
             secrets: SecretInput(values: request.secrets.mapValues(Array.init), clusterKey: await keyring.keys.first),
             allowsEmptyVolumes: request.allowEmptyVolumes,
             waitsUntilReady: waitsUntilReady,
+            watchesStartup: request.watchStartup,
             progress
         )
         for text in apps.context.cache.current.apps[app.name]?.imageVolumeNotes ?? [] { try await note(text) }
@@ -200,10 +201,13 @@ struct ApplicationService: Sendable {
         var outcome = DeployOutcome()
         if let app, let desired = apps.context.cache.current.apps[app] {
             let after = ProxyRoutes(apps.context.cache.current.apps.values)
+            if after.apps.contains(app) { await urlCheck.waitForOtherProxies() }
             let proxies = await proxy.check(afterDeploying: app, from: ProxyRoutes(before), to: after)
             warnings += proxies.warnings
             outcome = DeployOutcome(of: desired, nodes: await apps.context.nodes(), isProxyDown: proxies.isDown)
-            if outcome.failure == nil { outcome.add(await urlCheck.reports(for: desired)) }
+            if outcome.failure == nil {
+                outcome.add(await urlCheck.reports(for: desired), isNew: !before.contains { $0.app.name == app })
+            }
         }
         for line in outcome.summary + (warnings + outcome.warnings).map({ "warning: \($0)" }) {
             var message = ApplicationCreateProgress()

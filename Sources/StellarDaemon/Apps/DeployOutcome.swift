@@ -17,6 +17,12 @@ struct DeployOutcome {
     init(of desired: DesiredApp, nodes: [NodeView], isProxyDown: Bool) {
         app = desired.app.name
         let available = nodes.availableIDs
+        let missing = nodes.filter { !$0.isAvailable && $0.status != .left }.map(\.id).sorted()
+        if !missing.isEmpty {
+            warnings.append(
+                "these nodes are unreachable, and get this version when they are back: \(missing.joined(separator: ", "))"
+            )
+        }
         for service in desired.app.services where service.job == nil && failure == nil {
             let name = "\(app).\(service.name)"
             let homes = desired.assignment.entries.filter { $0.slot.service == service.name }.map(\.node)
@@ -40,10 +46,13 @@ struct DeployOutcome {
     }
 
     /// Adds the results of requesting the app's URLs.
-    mutating func add(_ reports: [URLReport]) {
+    ///
+    /// - Parameter isNew: whether this is the app's first version.
+    mutating func add(_ reports: [URLReport], isNew: Bool) {
         summary = reports.isEmpty ? ["Deployed \(app)"] : reports.filter { $0.failure == nil }.map(\.summary)
         for warning in reports.flatMap(\.warnings) where !warnings.contains(warning) { warnings.append(warning) }
         guard let broken = reports.first(where: { $0.failure != nil }), let reason = broken.failure else { return }
-        failure = (broken.service, "\(reason). The new version stays in place; to go back: sctl rollback \(app)")
+        let advice = isNew ? "" : ". The new version stays in place; to go back: sctl rollback \(app)"
+        failure = (broken.service, reason + advice)
     }
 }

@@ -1,6 +1,7 @@
 import Glibc
 import NIOPosix
 import StellarCore
+import StellarNet
 import StellarRuntime
 import StellarState
 import StellarSystem
@@ -27,7 +28,8 @@ struct URLCheck: Sendable {
         let routes = ProxyRoutes([desired]).routes.filter { !placed.isDisjoint(with: $0.value.services) }
             .sorted { $0.key < $1.key }
         guard !routes.isEmpty else { return [] }
-        // A TLS handshake would make this node order a missing certificate out of turn, so those hosts are not requested.
+        // A TLS handshake would make this node order a missing certificate out of turn, so for those hosts the
+        // request goes straight to a replica.
         let certified = await proxy.listCertificates().filter { $0.file != nil }.map(\.host)
         let pending = await proxy.routes.publicHosts.subtracting(certified)
         let client = CurlClient(maximumTransfers: min(routes.count, Self.maximumChecks))
@@ -44,7 +46,9 @@ struct URLCheck: Sendable {
                     async let dnsProblem = dnsProblem(of: place.host)
                     let service = desired.app.services.first { "\(desired.app.name).\($0.name)" == route.services[0] }
                     let isUnchecked = service?.healthCheck?.probe == HealthCheck.Probe.none
-                    if !isUnchecked, !report.isCertificatePending, case .running = await proxy.status {
+                    if !isUnchecked, report.isCertificatePending {
+                        report.response = await responseOfReplica(at: place, using: client)
+                    } else if !isUnchecked, case .running = await proxy.status {
                         report.response = await response(from: report.url, isSecure: route.options.tls, using: client)
                     }
                     report.dnsProblem = await dnsProblem
@@ -55,6 +59,27 @@ struct URLCheck: Sendable {
         }
         await client.shutdown()
         return reports
+    }
+
+    /// Waits briefly until the other nodes have this node's store entries, so that their proxies know the new replicas too.
+    func waitForOtherProxies() async { _ = await cluster.converge(limit: .seconds(2)) }
+
+    /// Sends a replica the request that the proxy would forward; nil if there is none, or if it speaks only HTTP/2.
+    private func responseOfReplica(at place: ProxyRoutes.Place, using client: CurlClient) async -> URLReport.Response? {
+        guard let route = await proxy.routes.routes[place], let backend = route.backends.first,
+            route.options.upstream != .h2c
+        else { return nil }
+        let url =
+            "\(route.options.upstream == .https ? "https" : "http")://\(place.host)\(route.options.stripsPath ? "/" : place.path)"
+        var request = HTTPRequest(.get, url, tls: TLSSettings(skipVerify: true))
+        request.headers.append(HTTPHeader("X-Forwarded-Proto", "https"))
+        request.destination = backend.description
+        request.timeouts.total = Self.responseTimeout
+        do {
+            return .status(try await client.withResponse(request) { head, _ in head.status })
+        } catch {
+            return (error as? HTTPFailure)?.kind == .timeout ? .timedOut : .proxyError(status: 502, type: "\(error)")
+        }
     }
 
     private func port(isSecure: Bool) -> Int { isSecure ? proxy.settings.httpsPort : proxy.settings.httpPort }

@@ -27,7 +27,7 @@ struct URLReport: Sendable, Hashable {
     var isCertificatePending = false
 
     var summary: String {
-        guard case .status(let status) = response else { return "Deployed \(service): \(url)" }
+        guard case .status(let status) = response, !isCertificatePending else { return "Deployed \(service): \(url)" }
         return "Deployed \(service): \(url) (HTTP \(status))"
     }
 
@@ -39,7 +39,8 @@ struct URLReport: Sendable, Hashable {
         case .status(let status) where status >= 500:
             "\(url) answers with status \(status). Check the app's log: sctl logs \(service)"
         case .proxyError(let status, let type):
-            "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). See: sctl why \(service)"
+            "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). "
+                + "Check that it listens on 0.0.0.0 and on the endpoint's port: sctl logs \(service)"
         case .timedOut:
             "\(url) does not answer within \(GoDuration.format(URLCheck.responseTimeout)). Check the app's log: sctl logs \(service)"
         case .status, .failed, nil: nil

@@ -35,6 +35,7 @@ package struct CommandRunner: Sendable {
     ///   - secrets: the values of secrets that the deploy uploads.
     ///   - allowsEmptyVolumes: lets a replica start on a new volume although an existing one is no longer used.
     ///   - waitsUntilReady: if false, a command that starts no rollout returns as soon as its processes run.
+    ///   - watchesStartup: whether new replicas without a check must keep running for a while, as in a rollout.
     /// - Returns: the write of the revision; nil for a delete that only cancelled a pending deploy.
     /// - Throws: ``AppError``, also if the rollout was rolled back, paused or superseded.
     @discardableResult
@@ -44,6 +45,7 @@ package struct CommandRunner: Sendable {
         secrets: SecretInput = SecretInput(),
         allowsEmptyVolumes: Bool = false,
         waitsUntilReady: Bool = true,
+        watchesStartup: Bool = false,
         _ progress: @escaping ProgressHandler
     ) async throws -> AppVersion.Write? {
         // Check the user's permissions first, so that an unauthorized user cannot cancel another user's pending deploy. The
@@ -72,7 +74,7 @@ package struct CommandRunner: Sendable {
                 case .delete where isCancelled && cache.apps[command.app] == nil: return (nil, nil)
                 case .delete: return (try await delete(command, progress), nil)
                 case .rollout: return (try await commitWithoutScheduling(command).records.version.command, nil)
-                default: return try await execute(record, progress)
+                default: return try await execute(record, watchesStartup: watchesStartup, progress)
                 }
             }
             readiness = result.readiness
@@ -160,6 +162,14 @@ package struct CommandRunner: Sendable {
         guard candidates[0] != ids.id(of: desired) || desired.rollout != nil else {
             throw AppError(.failedPrecondition, "\(name) is already at version \(version)")
         }
+        // A rollback runs no steps, so it must not be a way around one that failed.
+        guard target.failure.isEmpty || target.app.services.allSatisfy({ $0.deployRuns.isEmpty }) else {
+            throw AppError(
+                .failedPrecondition,
+                "version \(target.number) of \(name) failed, and a rollback would skip its pre_start steps and jobs. "
+                    + "To try it again, deploy it"
+            )
+        }
         return .rollback(target.app, images: target.images, revision: String(target.number))
     }
 
@@ -215,6 +225,7 @@ package struct CommandRunner: Sendable {
 
     private func execute(
         _ record: PendingCommand.Record,
+        watchesStartup: Bool = false,
         _ progress: @escaping ProgressHandler
     ) async throws -> (write: AppVersion.Write?, readiness: ReadinessWait?) {
         try await pending.publishing(record) {
@@ -236,7 +247,10 @@ package struct CommandRunner: Sendable {
             let hasSpec = record.command.spec(given: previous) != nil
             let ids = reached.filter { hasSpec ? $0.action != .remove : $0.action == .create }.map(\.slot.id)
                 .filter { desired.rollout?.isChanging($0.service) != true }
-            return (records.version.command, ReadinessWait(for: ids, of: desired, context: context))
+            return (
+                records.version.command,
+                ReadinessWait(for: ids, of: desired, watchesStartup: watchesStartup, context: context)
+            )
         }
     }
 

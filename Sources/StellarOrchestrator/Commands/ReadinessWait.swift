@@ -11,16 +11,26 @@ struct ReadinessWait: Sendable {
     private let context: OrchestratorContext
     /// The replicas to wait for; empty if all were ready from the start.
     private let ids: [ContainerID]
+    private let watchesStartup: Bool
 
     /// Call this right after the nodes have started the replicas `ids`, so that their statuses are current.
     ///
     /// Replicas that have neither a check nor a `min_healthy_time`, or that wait for an unreachable node, are left out.
-    init(for ids: some Sequence<ContainerID>, of desired: DesiredApp, context: OrchestratorContext) {
+    ///
+    /// - Parameter watchesStartup: whether a replica without a check has the default `min_healthy_time` of a rolling update.
+    init(
+        for ids: some Sequence<ContainerID>,
+        of desired: DesiredApp,
+        watchesStartup: Bool = false,
+        context: OrchestratorContext
+    ) {
+        self.watchesStartup = watchesStartup
         app = desired.app.name
         self.context = context
-        self.ids = Self.replicas(ids.sorted(), of: desired, in: context.store).filter { replica in
+        self.ids = Self.replicas(ids.sorted(), of: desired, in: context.store, watchesStartup: watchesStartup).filter {
+            replica in
             guard let status = replica.status, status.specification == replica.specification else { return false }
-            let minimum = replica.service.update.minHealthyTime ?? .zero
+            let minimum = status.minimumAge(for: replica.service)
             let age = Duration.seconds(context.clock.unixSeconds) - .seconds(status.startedAt)
             let hasCrashed = status.state == .known(.restarting) || status.state == .known(.failed)
             if minimum > .zero, age < minimum || hasCrashed { return true }
@@ -43,7 +53,7 @@ struct ReadinessWait: Sendable {
                 try Task.checkCancellation()
                 let nodes = await context.nodes()
                 let desired = try desired(after: command)
-                let all = Self.replicas(ids, of: desired, in: context.store)
+                let all = Self.replicas(ids, of: desired, in: context.store, watchesStartup: watchesStartup)
                 let available = nodes.availableIDs
                 var pending: [ContainerID] = []
                 switch gate.verdict(all.filter { available.contains($0.node) }, now: context.clock.now) {
@@ -93,7 +103,8 @@ struct ReadinessWait: Sendable {
     private static func replicas(
         _ ids: [ContainerID],
         of desired: DesiredApp,
-        in store: any StorePort
+        in store: any StorePort,
+        watchesStartup: Bool
     ) -> [RolloutGate.Replica] {
         let placed = desired.placed
         var hashes: [Service: SpecificationHash] = [:]
@@ -103,8 +114,8 @@ struct ReadinessWait: Sendable {
             }
             let hash = hashes[service] ?? SpecificationHash(of: service)
             hashes[service] = hash
-            // Only rollouts have a default `min_healthy_time`, or continue after a failure.
-            service.update.minHealthyTime = service.update.minHealthyTime ?? .zero
+            if !watchesStartup { service.update.minHealthyTime = service.update.minHealthyTime ?? .zero }
+            // Only rollouts continue after a failure.
             service.update.onFailure = .pause
             let status = store.status(of: id, on: node)
             return RolloutGate.Replica(id: id, node: node, service: service, specification: hash, status: status)

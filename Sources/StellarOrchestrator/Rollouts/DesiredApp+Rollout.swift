@@ -27,13 +27,15 @@ extension DesiredApp {
     func rollout(from previous: DesiredApp) -> DesiredApp {
         let plan = AppPlan(from: previous, to: self)
         let (before, after) = (previous.placed, placed)
-        // A service that gets another port is rolled out too, so that a wrong port does not take it offline.
-        func changesPort(_ step: AppPlan.Step) -> Bool {
-            guard step.action == .keep, let port = step.slot.service.readinessPort else { return false }
-            return before.service(of: step.slot.id)?.readinessPort ?? port != port
+        // A new port or health check is rolled out too, so that a mistake in it does not take the service offline.
+        func changesCheck(_ step: AppPlan.Step) -> Bool {
+            guard step.action == .keep, let old = before.service(of: step.slot.id) else { return false }
+            let new = step.slot.service
+            if let probe = new.healthCheck?.probe, probe != .none, probe != old.healthCheck?.probe { return true }
+            return new.readinessPort.map { old.readinessPort ?? $0 != $0 } ?? false
         }
         let changing = plan.steps.filter {
-            ($0.action == .replace || $0.from != nil || changesPort($0)) && $0.slot.service.job == nil
+            ($0.action == .replace || $0.from != nil || changesCheck($0)) && $0.slot.service.job == nil
         }
         guard !changing.isEmpty else { return self }
         let services = Set(changing.map(\.slot.id.service))

@@ -59,6 +59,9 @@ struct DeployOrderTests {
             let before = test.started
             test.deploy(broken, refusal: "exited with status 3")
             test.wait(60)
+            test.run(refusal: "a rollback would skip") {
+                _ = try await $0.commands.rollbackCommand(for: "shop", to: "2")
+            }
             test.expect(test.started, before + ["migrate 2"])
             test.expect(test.programs, ["db 1", "web 1", "web 1", "worker 1"])
         }
@@ -151,15 +154,21 @@ struct DeployOrderTests {
         }
     }
 
-    @Test func aDeployThatChangesOnlyTheHealthCheckWaitsForIt() async throws {
+    @Test func aChangeOfOnlyTheHealthCheckIsRolledOut() async throws {
         @Sendable func app(checking command: String) -> App {
-            DatabaseCluster.shop {
-                $0.healthCheck = HealthCheck(probe: .exec(command: [command]), interval: .seconds(20))
+            DatabaseCluster.shop { service in
+                service.volumes = []
+                service.healthCheck = HealthCheck(
+                    probe: .exec(command: [command]),
+                    interval: .seconds(command == "true" ? 600 : 5)
+                )
             }
         }
         try await DatabaseCluster.with(app(checking: "true")) { test in
             for host in test.cluster.hosts { host.unhealthy = ["db"] }
-            test.deploy(app(checking: "false"), refusal: "unhealthy")
+            let before = test.running
+            test.deploy(app(checking: "false"), refusal: "previous version, which is still running")
+            test.expect(test.running, before)
         }
     }
 
