@@ -169,10 +169,10 @@ let package = Package(
         ),
         library("StellarRPCProtobuf", ["StellarRPC", protobuf] + nio),
         library("StellarRPC", ["CNghttp2", "COpenSSL", "StellarPlatform", deque, logging] + nio),
-        library("StellarStorage", ["CSQLite"]),
+        library("StellarStorage", ["CSQLite", "StellarSystem"]),
         // What containers print. Its program runs for each container, so it needs nothing else.
         library("StellarLogs"),
-        library("StellarSystem", ["CStellarLinux", subprocess]),
+        library("StellarSystem", ["COpenSSL", "CStellarLinux", subprocess]),
         // Translates compose files into app files. Only the client uses it.
         library("StellarCompose", ["StellarCore", "StellarYAML"]),
         library("StellarYAML", ["CYAML", "StellarCore"]),
@@ -262,8 +262,9 @@ let package = Package(
         tests(
             "IntegrationTests",
             [
-                "StellarAPI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarStore", "StellarTestKit",
-                "stellar", "sctl", "stellar-cni-ipam", "stellar-lab", "stellar-log", protobuf, subprocess,
+                "StellarAPI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarStorage", "StellarStore",
+                "StellarTestKit", "stellar", "sctl", "stellar-cni-ipam", "stellar-lab", "stellar-log", protobuf,
+                subprocess,
             ] + nio,
             exclude: ["webapp"]
         ),

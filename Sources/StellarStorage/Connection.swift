@@ -23,11 +23,17 @@ package final class Connection {
     /// SQLITE_IOERR_SHMSIZE, a macro that is not imported.
     private static let sharedMemorySizeFailed = SQLITE_IOERR | 19 << 8
 
+    /// The keys for encrypted columns.
+    package internal(set) var keys: StorageKeys
+
     private let path: String
     private var handle: OpaquePointer?
     private var statements: [String: OpaquePointer] = [:]
 
     init(path: String) throws {
+        keys = try StorageKeys(ofDatabase: path)
+        // Only a new database gets a key. A new key beside an existing one would hide that the right key is missing.
+        if keys.all.isEmpty, access(path, F_OK) != 0 { try keys.addKey() }
         // SQLite would let everybody read it; what stands in the apps is for their owner. Its other files get its mode.
         let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         if descriptor >= 0 {

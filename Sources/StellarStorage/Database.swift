@@ -27,11 +27,12 @@ package actor Database {
     /// Opens the file, creating it and its tables where they are missing, and checks it.
     ///
     /// - Parameters:
-    ///   - path: The file; its directory must exist. Beside it SQLite keeps `<path>-wal` and `<path>-shm`.
+    ///   - path: The file; its directory must exist. Beside it SQLite keeps `<path>-wal` and `<path>-shm`. A new
+    ///     database also gets a key file; see ``StorageKeys``.
     ///   - schema: The tables that it has.
     ///   - executor: Runs the statements, one at a time; nil is a thread of the file's own.
-    /// - Throws: ``StorageError`` with `cannotOpen`, `corrupt` (the file fails `PRAGMA quick_check`), `olderSchema`
-    ///   or `newerSchema`. The file is never altered in these cases.
+    /// - Throws: ``StorageError`` with `cannotOpen`, `corrupt` (the file fails `PRAGMA quick_check`), `key`,
+    ///   `olderSchema` or `newerSchema`. The file is never altered in these cases.
     package static func open(
         path: String,
         schema: Schema,
@@ -67,6 +68,25 @@ package actor Database {
             fullSync = wantsFull
         }
         return try connection.transaction("BEGIN IMMEDIATE", body)
+    }
+
+    /// The keys that encrypt this database.
+    package var keys: StorageKeys {
+        get throws { try opened().keys }
+    }
+
+    /// Adds a new key, and calls `reencrypt` in a transaction to write every encrypted value again.
+    ///
+    /// The earlier keys stay in the key file, so a failure or a crash at any point leaves every row readable.
+    package func rotateKey(reencrypt: @Sendable (Connection) throws -> Void) throws {
+        let connection = try opened()
+        try connection.keys.addKey()
+        try write(reencrypt)
+        // Free pages and the write-ahead log still contain values that the earlier keys decrypt.
+        try connection.execute("VACUUM")
+        guard try connection.rows("PRAGMA wal_checkpoint(TRUNCATE)").first?.first == .integer(0) else {
+            throw StorageError(.statement, "cannot empty the write-ahead log while another process reads the database")
+        }
     }
 
     /// Checks every page and index.

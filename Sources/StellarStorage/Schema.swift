@@ -4,8 +4,8 @@ import Glibc
 package struct Schema: Sendable {
     /// The only file format that this version reads and writes, stored as `PRAGMA user_version`.
     ///
-    /// Formats 1 to 4 belong to development versions and are not converted.
-    package static let format: Int64 = 5
+    /// Formats 1 to 5 belong to development versions and are not converted.
+    package static let format: Int64 = 6
 
     /// The statements that create the tables.
     private let tables: [String]

@@ -12,6 +12,8 @@ package struct StorageError: Error, Sendable, CustomStringConvertible {
         package static let olderSchema = Code(name: "olderSchema")
         /// The file was written by a later version.
         package static let newerSchema = Code(name: "newerSchema")
+        /// The encryption key is missing, unreadable or wrong.
+        package static let key = Code(name: "key")
         /// No space left on the device.
         package static let full = Code(name: "full")
         /// The database is closed.

@@ -1,5 +1,7 @@
 import FoundationEssentials
 import StellarAPI
+import StellarStorage
+import StellarStore
 import StellarTestKit
 import Testing
 
@@ -185,9 +187,11 @@ struct CertificateOrderTests {
             !$0.hasPrefix("-")
         }
         let part = try #require(lines.flatMap { $0.split { "/+".contains($0) } }.max { $0.count < $1.count })
-        var texts = [
-            node.logged(), String(decoding: try await node.datastore { try await $0.backup() }, as: UTF8.self),
-        ]
+        let backup = try StoreBackup.decode(
+            Array(try await node.datastore { try await $0.backup() }),
+            keys: StorageKeys(ofDatabase: "\(node.dataDirectory)/stellar.db").all
+        )
+        var texts = [node.logged()] + backup.map { String(decoding: $0.value ?? [], as: UTF8.self) }
         texts.append((try? String(contentsOfFile: "\(node.dataDirectory)/proxy/logs/caddy.log", encoding: .utf8)) ?? "")
         for verb in ["config", "certs", "status"] { texts.append(try await node.sctl("-o", "json", "proxy", verb)) }
         #expect(!texts.contains { $0.contains(part) }, "\(path)")

@@ -181,7 +181,8 @@ struct DatastoreServiceTests {
     @Test func backupsHaveLimitsOfBytesAndEntries() async throws {
         try await with { datastore, _, store in
             let entry = StoreEntry(StoreKey("b", "k"), [], stamp: .zero, origin: "")
-            let many = StoreBackup.encode(Array(repeating: entry, count: StoreBackup.maximumEntries + 1))
+            let entries = Array(repeating: entry, count: StoreBackup.maximumEntries + 1)
+            let many = try StoreBackup.encode(entries, keys: try await store.database.keys)
             #expect(await code { try await datastore.restore(Data(many)) } == .invalidArgument)
             #expect(store.entries("b").isEmpty)
             try await store.write((0..<16).map { StoreChange("b", "\($0)", Array(repeating: 1, count: 1_000_000)) })

@@ -4,16 +4,17 @@ import StellarAPI
 struct ClusterRotate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rotate",
-        abstract: "Replace the cluster's CA, gossip key and proxy CA.",
+        abstract: "Replace the cluster's CA, gossip key, proxy CA and database keys.",
         usage: "sctl [global options] cluster rotate",
         discussion: """
             Run this after removing a node, or if someone may have copied a node's keys. All nodes must be reachable. All \
             logins and tokens stop working, and the admission window closes. The proxies restart, and clients that trust \
-            the proxy's CA for private names need its new root certificate.
+            the proxy's CA for private names need its new root certificate. Each node encrypts its database with a new \
+            key, so save DataDir/stellar.key again for later backups.
             """
     )
 
-    static let summary = "the cluster has a new CA, gossip key and proxy CA"
+    static let summary = "the cluster has a new CA, gossip key, proxy CA and database keys"
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 

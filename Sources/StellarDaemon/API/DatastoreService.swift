@@ -86,8 +86,9 @@ struct DatastoreService: Sendable {
                 guard entries.count <= StoreBackup.maximumEntries else {
                     throw RPCError(.resourceExhausted, "\(StoreBackupError.tooManyEntries)")
                 }
+                let keys = try await store.database.keys
                 var response = DatastoreBackupResponse()
-                response.data = Data(StoreBackup.encode(entries))
+                response.data = Data(try StoreBackup.encode(entries, keys: keys))
                 guard response.data.count <= Self.maximumResponseBytes else {
                     throw RPCError(
                         .resourceExhausted,
@@ -95,10 +96,12 @@ struct DatastoreService: Sendable {
                             + "copy the data directory instead"
                     )
                 }
+                if let key = keys.all.first { await share(backupKey: key) }
                 return response
             },
             .unary(StellarMethods.Datastore.restore) { (request: DatastoreRestoreRequest, _) in
-                let copy = try StoreBackup.decode(Array(request.data))
+                let keys = try await store.database.keys.all + store.entries(in: Tables.backupKeys).compactMap(\.value)
+                let copy = try StoreBackup.decode(Array(request.data), keys: keys)
                 try checkRestored(copy)
                 try await store.write(Tables.changes(restoring: copy, over: store.everything))
             }.accepting(requestsUpTo: Self.maximumResponseBytes + (64 << 10)),
@@ -112,6 +115,13 @@ struct DatastoreService: Sendable {
                 try await store.compare(with: request.id)
             },
         ]
+    }
+
+    /// Gives the other nodes the key of a backup. If that fails, as on a full disk, the key file still opens the backup.
+    private func share(backupKey key: [UInt8]) async {
+        let fingerprint = Digest.sha256(key).prefix(8).hexadecimal
+        guard !store.contains(fingerprint, in: Tables.backupKeys) else { return }
+        try? await write([Tables.backupKeys.put(key, at: fingerprint)], isSynced: true)
     }
 
     /// What nobody could add by its own command does not come in with a backup.

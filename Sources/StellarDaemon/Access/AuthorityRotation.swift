@@ -1,10 +1,12 @@
 import StellarAPI
 import StellarRPC
 import StellarState
+import StellarStore
 import StellarSystem
 import SwiftProtobuf
 
-/// Gives the cluster a new authority, so that no certificate of the old one counts any more.
+/// Gives the cluster a new authority, so that no certificate of the old one counts any more. Each node also
+/// encrypts its database with a new key.
 ///
 /// ```
 ///            accepted     signs
@@ -75,6 +77,9 @@ struct AuthorityRotation: Sendable {
         let old = try identity.authority
         switch request.step {
         case .accept:
+            // This key never leaves the node, so it needs no coordination. The last step closes connections, and could
+            // lose the result.
+            try await cluster.store.database.rotateKey()
             try identity.change(
                 to: CertificateAuthority(certificate: old.certificate + new.certificate, key: old.key),
                 renews: false

@@ -30,7 +30,9 @@ struct StoreArea: Sendable {
 
     static func open(_ context: DaemonContext) async throws -> StoreArea {
         let configuration = context.configuration
-        let database = try await Database.open(path: "\(configuration.dataDirectory)/stellar.db")
+        let path = "\(configuration.dataDirectory)/stellar.db"
+        try Disk.requireSecret(StorageKeys.path(forDatabase: path))
+        let database = try await Database.open(path: path)
         context.resources.add { await database.close() }
         try await claim(database, configuration)
         let store = try await ReplicatedStore.open(

@@ -23,6 +23,7 @@ package enum Tables {
         proxyFiles.layout, proxyGeneration.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, revisionKey.layout,
+        backupKeys.layout,
     ]
 
     // MARK: Apps
@@ -176,6 +177,16 @@ package enum Tables {
         prefix: "authority-generation",
         codec: .json,
         restore: .replace
+    )
+
+    // MARK: Backups
+
+    /// The keys that nodes have encrypted a `Datastore.Backup` with, by fingerprint, so that any node can restore it.
+    package static let backupKeys = Table<String, [UInt8]>(
+        "backup keys",
+        bucket: StoreBucket.store,
+        prefix: "backup-key/",
+        codec: .bytes
     )
 
     // MARK: Access

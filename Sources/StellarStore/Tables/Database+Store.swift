@@ -13,4 +13,10 @@ extension Database {
     package static func open(path: String, executor: (any SerialExecutor)? = nil) async throws -> Database {
         try await open(path: path, schema: .store, executor: executor)
     }
+
+    /// Encrypts the replicated store with a new key. Only the file changes: entries keep their stamps, and no other node
+    /// or reader of the store notices.
+    package func rotateKey() throws {
+        try rotateKey { try Entries($0).reencrypt() }
+    }
 }

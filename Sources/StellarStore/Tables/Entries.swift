@@ -6,6 +6,8 @@ package import StellarStorage
 /// decided elsewhere; a row replaces the one before. `origins` has how far this node has each origin's writes,
 /// `members` the nodes of the cluster, `quarantine` the quarantined writes.
 ///
+/// Values are encrypted in the file, and bound to their bucket and key. Callers see only plain text.
+///
 ///     try await database.write { connection in
 ///         try Entries(connection).put(Entries.Row(bucket: "b", key: "k", value: [1], stamp: 7, origin: "node"))
 ///     }
@@ -96,6 +98,8 @@ package struct Entries {
 
     /// Writes a row, which replaces the one before.
     package func put(_ row: Row) throws {
+        // The checksum covers the encrypted value. One of the plain text would let a reader of the file test guesses.
+        let row = try encrypted(row)
         try connection.execute(
             """
             INSERT INTO entries VALUES (?1, ?2, ?3, ?4, ?5, ?6) ON CONFLICT (bucket, key) DO UPDATE
@@ -117,13 +121,31 @@ package struct Entries {
         return rows
     }
 
-    /// Calls `body` with each row, and with whether it differs from what was written.
+    /// Calls `body` with each row, and with whether it differs from what was written. A damaged value that cannot be
+    /// decrypted is passed on as it is, so that it does not look like a delete.
+    ///
+    /// - Throws: `StorageError` with `key` if an intact row cannot be decrypted.
     func each(_ body: (Row, _ isDamaged: Bool) throws -> Void) throws {
         try connection.each("SELECT bucket, key, value, stamp, origin, sum FROM entries", []) { columns in
-            guard let row = Self.row(columns) else { return true }
-            try body(row, columns.last != .integer(row.sum))
+            guard let stored = Self.row(columns) else { return true }
+            let isDamaged = columns.last != .integer(stored.sum)
+            let row = decrypted(stored)
+            guard row != nil || isDamaged else { throw connection.keys.missingKey }
+            try body(row ?? stored, isDamaged)
             return true
         }
+    }
+
+    /// Writes every value again with the newest key. Damaged rows are left for the scrub, which must still recognize them.
+    func reencrypt() throws {
+        var rows: [Row] = []
+        try each { row, isDamaged in
+            if !isDamaged, row.value != nil { rows.append(row) }
+        }
+        for row in rows { try put(row) }
+        let writes = try quarantined()
+        try connection.execute("DELETE FROM quarantine")
+        for write in writes { try put(write) }
     }
 
     /// Notes how far this node has an origin's writes; a column whose value is nil stays as it is.
@@ -173,7 +195,7 @@ package struct Entries {
     package func put(_ quarantined: Quarantined) throws {
         try connection.execute(
             "INSERT INTO quarantine VALUES (?1, ?2, ?3, ?4, ?5, ?6) ON CONFLICT DO NOTHING",
-            Self.columns(quarantined.row) + [.text(quarantined.reason)]
+            Self.columns(try encrypted(quarantined.row)) + [.text(quarantined.reason)]
         )
     }
 
@@ -188,13 +210,29 @@ package struct Entries {
         )
     }
 
-    /// The quarantined writes.
+    /// The quarantined writes, except those whose value is damaged.
     package func quarantined() throws -> [Quarantined] {
         let sql = "SELECT bucket, key, value, stamp, origin, reason FROM quarantine"
         return try connection.rows(sql).compactMap { columns in
-            guard let row = Self.row(columns), case .text(let reason)? = columns.last else { return nil }
+            guard let row = Self.row(columns).flatMap(decrypted), case .text(let reason)? = columns.last else {
+                return nil
+            }
             return Quarantined(row: row, reason: reason)
         }
+    }
+
+    private func encrypted(_ row: Row) throws -> Row {
+        guard let value = row.value else { return row }
+        var stored = row
+        stored.value = try connection.keys.seal(value, label: row.label)
+        return stored
+    }
+
+    private func decrypted(_ stored: Row) -> Row? {
+        guard let value = stored.value else { return stored }
+        var row = stored
+        row.value = connection.keys.open(value, label: stored.label)
+        return row.value == nil ? nil : row
     }
 
     private static func columns(_ row: Row) -> [StorageValue] {
@@ -218,6 +256,9 @@ package struct Entries {
 extension Entries.Row {
     /// A sum of all its fields.
     fileprivate var sum: Int64 { Int64(bitPattern: StoreEntry(self).digest) }
+
+    /// The associated data of its encrypted value, which keeps the value from being moved to another row.
+    fileprivate var label: [UInt8] { Array("\(bucket.utf8.count):\(bucket)\(key)".utf8) }
 }
 
 extension StorageValue {

@@ -2,6 +2,7 @@ import FoundationEssentials
 import Glibc
 import StellarAPI
 import StellarRPC
+import StellarStorage
 import StellarStore
 import StellarTestKit
 import Testing
@@ -163,7 +164,11 @@ struct StoreFaultTests {
                 try await node.datastore { try await $0.search("large").count }
             }
             try await first.start()
-            try await first.datastore { try await $0.restore(Data(StoreBackup.encode(written))) }
+            let backup = try StoreBackup.encode(
+                written,
+                keys: StorageKeys(ofDatabase: "\(first.dataDirectory)/stellar.db")
+            )
+            try await first.datastore { try await $0.restore(Data(backup)) }
             joining.flags = ["--peer", first.address]
             try await joining.start()
             try await eventually("the new node has all keys", every: .milliseconds(200)) {
@@ -171,6 +176,11 @@ struct StoreFaultTests {
             }
             #expect(try #require(joining.daemon).kilobytes("VmHWM") < 400_000)
             let copy = try await joining.datastore { try await $0.backup() }
+            try await other.start()
+            await #expect(throws: RPCError.self) { try await other.datastore { try await $0.restore(copy) } }
+            await other.stop()
+            let addKeys = "cat \(joining.dataDirectory)/stellar.key >> \(other.dataDirectory)/stellar.key"
+            try await ChildProcess.check("sh", ["-c", addKeys])
             try await other.start()
             try await other.datastore { try await $0.restore(copy) }
             #expect(try await keysHere(other) == keys.count)

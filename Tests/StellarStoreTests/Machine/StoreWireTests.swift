@@ -90,7 +90,7 @@ struct StoreWireTests {
         let hello: [UInt8] = [1, 2] + Array("n1".utf8) + [0, 0, 0, 0]
         #expect(throws: StoreWireError.unknownType(1)) { try StoreExchangeMessage(hello) }
         #expect(throws: StoreBackupError.unknownFormat) {
-            try StoreBackup.decode(Array("stellar store 1\n".utf8) + [UInt8](repeating: 0, count: 8))
+            try StoreBackup.decode(Array("stellar store 1\n".utf8) + [UInt8](repeating: 0, count: 8), keys: [])
         }
     }
 
