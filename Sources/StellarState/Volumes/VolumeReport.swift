@@ -79,6 +79,9 @@ package struct VolumeReport: Sendable {
                 return "volume \(volume) was deleted. " + choices(undelete, now: now)
             }
             return "volume \(volume) was renamed to \(target). Use the new name in the app file"
+        case .conflict where holders.isEmpty:
+            return "volume \(volume) is missing from the disks of all nodes that had it. "
+                + choices("If a disk is not mounted, mount it", now: now)
         case .conflict:
             let nodes = claims.filter(\.hasData).compactMap(\.node).sorted().joined(separator: " and ")
             return "volume \(volume) has different data on \(nodes), because both used it during a network partition. "
