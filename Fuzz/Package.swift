@@ -18,6 +18,7 @@ let package = Package(
             dependencies: [
                 "CFuzzer",
                 .product(name: "StellarClient", package: "stellar"),
+                .product(name: "StellarCompose", package: "stellar"),
                 .product(name: "StellarCore", package: "stellar"),
                 .product(name: "StellarDaemon", package: "stellar"),
                 .product(name: "StellarGossip", package: "stellar"),

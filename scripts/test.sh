@@ -5,8 +5,9 @@
 # Needs root (network namespaces, containerd). STELLAR_REQUIRE lists the capabilities that must be there: a suite fails
 # without one of them instead of being skipped. Unless it is set, the list has all of them.
 #
-# The proxy tests and the README's examples also run with the newest Caddy, containerd and CNI plugins. If those cannot be
-# downloaded, that run is skipped, or fails with STELLAR_REQUIRE_NEWEST=1.
+# The proxy tests and the README's examples also run with the newest Caddy, containerd and CNI plugins, and the compose
+# loader is compared with Docker Compose. If those programs cannot be downloaded, that run is skipped, or fails with
+# STELLAR_REQUIRE_NEWEST=1.
 #
 # All stages run, also after a failure. The end lists all failures again; the last line counts them.
 set -euo pipefail
@@ -134,6 +135,7 @@ tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing -
 # Parts that take about equally long. The two runs of the proxy tests are one part: they take turns.
 proxy='^IntegrationTests\.(Proxy[A-Za-z]*|Ending)Tests'
 with_newest='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder|NewestPrograms|Readme)Tests|^StellarDaemonTests\.ProxyConfigurationTests'
+with_newest+='|^StellarComposeTests\.ComposeOracleTests'
 apps='^IntegrationTests\.((App[A-Za-z]*|Address|DatabaseMove|Store|Stranger)FaultTests)'
 clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|ShopTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests|HostNetworkTests|DatabaseTests/noDeploy)'
 services='^IntegrationTests\.(HealingOnNodes|ExampleApp|ContainerSecurity|AccessAttack|CertificateOrder|Tutorial|Port|Rollout|Volume)Tests'

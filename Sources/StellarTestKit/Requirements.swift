@@ -102,6 +102,14 @@ extension Requirement {
     /// Caddy, which is the proxy.
     package static let caddy = Requirement("caddy", remedy: "apt-get install caddy curl") { finds(["caddy", "curl"]) }
 
+    /// Docker Compose 2 or later, as a reference for the compose loader.
+    package static let compose = Requirement(
+        "compose",
+        remedy: "put the programs of scripts/newest-programs.sh in PATH"
+    ) {
+        await succeeds("docker-compose", ["ls", "--help"])
+    }
+
     /// OpenSSH, with its server.
     package static let sshd = Requirement("sshd", remedy: "apt-get install openssh-server openssh-client") {
         finds(["sshd", "ssh", "ssh-keygen"])

@@ -6,6 +6,8 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "access": fuzzAccess,
     "appfile": fuzzAppFile,
     "yaml": fuzzYAML,
+    "compose": fuzzCompose,
+    "interpolation": fuzzInterpolation,
     "apprecords": fuzzAppRecords,
     "tables": fuzzTables,
     "cni": fuzzCNI,

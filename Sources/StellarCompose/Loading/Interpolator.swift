@@ -4,14 +4,14 @@ import StellarCore
 ///
 /// The forms are `$NAME`, `${NAME}`, `${NAME-default}`, `${NAME+replacement}` and `${NAME?message}`. With a colon before
 /// the operator, an empty variable counts as unset. `$$` is a dollar sign, and so is a `$` that starts none of these.
-package struct Interpolator {
-    package enum Failure: Error, Hashable, CustomStringConvertible {
+struct Interpolator {
+    enum Failure: Error, Hashable, CustomStringConvertible {
         case invalidSyntax
         case required(name: String, message: String)
         case tooDeep
         case tooLarge
 
-        package var description: String {
+        var description: String {
             switch self {
             case .invalidSyntax:
                 "invalid variable reference: use ${NAME} or ${NAME:-default}, or write $$ for a literal $"
@@ -28,16 +28,16 @@ package struct Interpolator {
 
     private let limit: Int
     /// The number of bytes that were produced so far.
-    package private(set) var size = 0
+    private(set) var size = 0
     /// The variables that were used without a value or a default.
-    package private(set) var unset: Set<String> = []
+    private(set) var unset: Set<String> = []
 
     /// Creates an interpolator that produces at most `limit` bytes in total.
-    package init(limit: Int) {
+    init(limit: Int) {
         self.limit = limit
     }
 
-    package mutating func expand(_ text: String, lookup: (String) -> String?) throws(Failure) -> String {
+    mutating func expand(_ text: String, lookup: (String) -> String?) throws(Failure) -> String {
         try expand(Array(text.utf8)[...], depth: 0, lookup: lookup)
     }
 

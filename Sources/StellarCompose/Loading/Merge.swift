@@ -83,7 +83,8 @@ enum Merge {
         func field(_ name: String) -> String? { element[key: name]?.scalarText }
         switch key {
         case "ports":
-            return ["host_ip", "published", "target", "protocol"].map { field($0) ?? "" }.joined(separator: " ")
+            let address = field("host_ip") ?? "0.0.0.0"
+            return ["published", "target", "protocol"].reduce(address) { "\($0) \(field($1) ?? "")" }
         case "volumes", "secrets", "configs": return field("target") ?? field("source").map { "/" + $0 }
         case "devices": return element.scalarText?.split(separator: ":").dropFirst().first.map(String.init)
         default: return element.scalarText

@@ -29,7 +29,7 @@ enum ShellWords {
             switch character {
             case "\\" where closing != "'":
                 guard let next = rest.popFirst() else { throw .unclosedQuote }
-                append(next)
+                append(next == "n" ? "\n" : next == "t" ? "\t" : next)
             case _ where closing != nil:
                 if character != closing || character == "`" || character == ")" { append(character) }
                 if character == closing { closing = nil }

@@ -1,0 +1,40 @@
+@testable import StellarCompose
+@testable import StellarCore
+
+/// The files of a project: the parts of the input between NUL bytes.
+private struct FuzzedFiles: ProjectFiles {
+    struct Missing: Error {}
+
+    static let paths = ["/p/compose.yaml", "/p/.env", "/p/compose.override.yaml", "/p/a/b.yaml"]
+    let contents: [String: ArraySlice<UInt8>]
+
+    func kind(of path: String) -> ProjectFileKind? { contents[path] == nil ? nil : .file }
+
+    func read(_ path: String, limit: Int) throws -> [UInt8] {
+        guard let bytes = contents[path] else { throw Missing() }
+        return Array(bytes)
+    }
+}
+
+@Sendable func fuzzCompose(_ input: [UInt8]) {
+    let parts = input.split(separator: 0, omittingEmptySubsequences: false)
+    let files = FuzzedFiles(contents: Dictionary(uniqueKeysWithValues: zip(FuzzedFiles.paths, parts)))
+    let project = ComposeLoader(workingDirectory: "/p", environment: ["HOME": "/h", "E": ""], files: files).load()
+    let hasError = project.diagnostics.contains { $0.severity == .error }
+    require(project.root.value != .null || hasError, "an unusable project has an error")
+    for offset in project.diagnostics.compactMap(\.offset) {
+        require(!project.sources.position(of: offset).isEmpty, "a diagnostic points into a file")
+    }
+}
+
+@Sendable func fuzzInterpolation(_ input: [UInt8]) {
+    let text = String(decoding: input, as: UTF8.self)
+    let variables = ["A": "$B${", "E": "", "L": String(repeating: "x", count: 1000)]
+    var limited = Interpolator(limit: 8192)
+    if let result = try? limited.expand(text, lookup: { variables[$0] }) {
+        require(result.utf8.count <= 8192, "the result stays within the limit")
+    }
+    let escaped = String(decoding: text.utf8.flatMap { $0 == UInt8(ascii: "$") ? [$0, $0] : [$0] }, as: UTF8.self)
+    var unlimited = Interpolator(limit: .max)
+    require((try? unlimited.expand(escaped, lookup: { variables[$0] })) == text, "doubling each $ escapes any text")
+}
