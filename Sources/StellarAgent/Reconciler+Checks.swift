@@ -44,7 +44,9 @@ extension Reconciler {
         if case .unhealthy = result, let port = planned.check.probe.port, let checks = machines[id]?.checks,
             checks.tracker.health != .healthy, checks.tracker.pause >= Self.checkTick
         {
-            let listeners = await runner.probes.listeningSockets(ofProcess: checks.pid)
+            var listeners = await runner.probes.listeningSockets(ofProcess: checks.pid)
+            // On the host network, the list includes the sockets of all other processes on the node.
+            if machines[id]?.desired?.slot.service.networkMode == .host { listeners.removeAll { $0.port != port } }
             let cause = ProbeResult.notReady(port: port, address: planned.address, listeners: listeners)
             if planned.check.isReadinessOnly {
                 result = cause

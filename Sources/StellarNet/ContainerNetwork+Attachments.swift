@@ -40,6 +40,20 @@ extension ContainerNetwork {
         }
     }
 
+    /// Where the node's network namespace is bound for a container that uses the host network.
+    package static func hostNamespacePath(beside namespace: String) -> String {
+        "\(FileSystem.parent(of: namespace))/host"
+    }
+
+    /// Makes the node's network namespace available to a container, because containerd may be running in another one.
+    ///
+    /// The container is still attached like any other, which reserves its address. Its own namespace stays empty, and the
+    /// firewall forwards the address to the node (``ServiceForward/isHostContainer``).
+    package func bindHostNamespace(for id: String) async throws {
+        let path = Self.hostNamespacePath(beside: try await makeNamespace(id))
+        try await BlockingThreads.run { try NetworkNamespace.bindOwnNow(at: path) }
+    }
+
     /// Joins the container to the network; called again, it returns the same attachment.
     ///
     /// - Parameter loopbackOnly: a namespace with nothing but loopback.
@@ -169,6 +183,7 @@ extension ContainerNetwork {
         try await BlockingThreads.run {
             try NetworkNamespace.deleteNow(at: path)
             try NetworkNamespace.deleteNow(at: Self.userNamespacePath(beside: path))
+            try NetworkNamespace.deleteNow(at: Self.hostNamespacePath(beside: path))
             try FileSystem.removeDirectory(directory)
         }
         if let failure { throw failure }

@@ -320,9 +320,9 @@ final class SimulatedHost: RuntimePort, NetworkPort, FilesPort, ProcessPort, Pro
         try await step(.relabel) { $0.containers[slot.id.description]?.service.labels = slot.service.labels }
     }
 
-    func createTask(_ id: ContainerID, log: String, _ limits: LogLimits) async throws -> UInt32 {
-        try await step(.createTask) { [replica = id] state in
-            let id = id.description
+    func createTask(for slot: Slot, log: String) async throws -> UInt32 {
+        try await step(.createTask) { [replica = slot.id] state in
+            let id = replica.description
             guard let container = state.containers[id] else { throw HostFault(description: "no container \(id)") }
             guard state.namespaces.contains(id) else { throw HostFault(description: "no namespace for \(id)") }
             guard !container.isRunning else { throw HostFault(description: "\(id) is already running") }

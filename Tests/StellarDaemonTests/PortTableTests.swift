@@ -73,7 +73,11 @@ struct PortTableTests {
         for (new, old) in [(port, host), (host, port)] {
             let objection = try #require(PortTable.objection(to: new.app, among: [old], front: [80, 443]))
             #expect(objection.contains("a.web") && objection.contains("www.example.org"), "\(objection)")
+            #expect(objection.contains("x-ports") && objection.contains("another port"), "\(objection)")
         }
+        var onHost = host.app
+        onHost.services[0].networkMode = .host
+        #expect(PortTable.objection(to: onHost, among: [], front: [80, 443])?.contains("b.web uses port 80") == true)
         #expect(PortTable.objection(to: try app("a", ["80:80/udp"]).app, among: [host], front: [80, 443]) == nil)
     }
 

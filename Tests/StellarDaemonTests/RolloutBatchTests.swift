@@ -58,6 +58,16 @@ import Testing
         #expect(try turns(from: app(1, "v1"), to: app(1, "v2")) == [["0", "1 new"], ["1 new"]])
     }
 
+    @Test func aReadOnlyBindMountKeepsTheExtraReplicaOnItsNode() throws {
+        let mounts = { (service: inout Service) in
+            service.mounts = [Mount(source: "/srv", destination: "/data", options: ["ro"])]
+        }
+        let before = try desired(app(1, "v1", mounts))
+        let batch = try firstBatch(of: app(1, "v2", mounts), from: before, PlacementInput(nodes: nodes))
+        #expect(batch.assignment.entries.count == 2 && batch.nodes(of: "web") == before.nodes(of: "web"))
+        #expect(before.app.services[0].reasonToStay == "it mounts /srv from its node")
+    }
+
     @Test func whatWritesToFoldersOfItsNodeStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]

@@ -30,9 +30,7 @@ package protocol RuntimePort: Sendable {
     /// Sets the container's labels to those of the slot's service. `old` holds the previous service labels, to be removed.
     func relabel(_ slot: Slot, replacing old: Labels) async throws
     /// Creates the task without starting it, and returns its process id.
-    ///
-    /// - Parameter limits: How much of the task's output to keep.
-    func createTask(_ id: ContainerID, log: String, _ limits: LogLimits) async throws -> UInt32
+    func createTask(for slot: Slot, log: String) async throws -> UInt32
     func startTask(_ id: ContainerID) async throws
     /// Sends the stop signal, then SIGKILL after the grace period. Returns the exit status, if known, once the task is
     /// gone.

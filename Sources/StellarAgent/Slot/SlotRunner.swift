@@ -85,7 +85,7 @@ package struct SlotRunner: Sendable {
         async let container: SlotFiles = makeContainer(slot, address)
         let (_, paths) = try await (namespace, container)
         async let attached = network.attach(id, loopbackOnly: !slot.service.network)
-        async let task = runtime.createTask(id, log: paths.log, slot.service.logging)
+        async let task = runtime.createTask(for: slot, log: paths.log)
         return try await (attached, task)
     }
 
@@ -101,7 +101,7 @@ package struct SlotRunner: Sendable {
         try await sandbox.prepareSandbox(for: slot)
         try await network.makeNamespace(slot.id)
         async let attached = network.attach(slot.id, loopbackOnly: !slot.service.network)
-        async let task = runtime.createTask(slot.id, log: paths.log, slot.service.logging)
+        async let task = runtime.createTask(for: slot, log: paths.log)
         let (connected, pid) = try await (attached, task)
         return try await start(slot, pid: pid, address: connected, report: report, permit: permit)
     }

@@ -95,6 +95,8 @@ struct LogPrinter {
 
     /// Sanitizes a line for the terminal. Colour codes are kept if colour is on; other control characters are replaced.
     private func visible(_ line: [UInt8]) -> String {
+        // A container with a terminal ends its lines with CR LF.
+        let line = line.dropLast(line.last == UInt8(ascii: "\r") ? 1 : 0)
         var (result, rest) = ("", String(decoding: line, as: UTF8.self)[...])
         while let start = rest.firstIndex(of: "\u{1B}") {
             result += String(rest[..<start]).printable

@@ -174,7 +174,8 @@ struct ApplicationService: Sendable {
             watchesStartup: request.watchStartup,
             progress
         )
-        for text in apps.context.cache.current.apps[app.name]?.imageVolumeNotes ?? [] { try await note(text) }
+        guard let deployed = apps.context.cache.current.apps[app.name] else { return }
+        for text in deployed.imageVolumeNotes + deployed.bindMountNotes { try await note(text) }
     }
 
     /// Checks that the caller may deploy this app. The orchestrator checks the app that it replaces.

@@ -91,7 +91,8 @@ struct ContainerdPort: RuntimePort {
             id: slot.id.description,
             image: slot.service.image,
             service: service,
-            networkNamespace: namespace,
+            networkNamespace: service.networkMode == .host
+                ? ContainerNetwork.hostNamespacePath(beside: namespace) : namespace,
             hosts: files.hosts,
             hostnameFile: files.hostname,
             resolvConf: files.resolvConf,
@@ -131,12 +132,18 @@ struct ContainerdPort: RuntimePort {
         ]
     }
 
-    func createTask(_ id: ContainerID, log: String, _ limits: LogLimits) async throws -> UInt32 {
+    func createTask(for slot: Slot, log: String) async throws -> UInt32 {
+        let limits = slot.service.logging
         let writer = LogProgram.path.map {
             LogWriter(program: $0, maximumBytes: limits.maxSize, maximumFiles: limits.maxFiles)
         }
-        return try await reservations.starting(id) {
-            try await runtime.createTask(id.description, log: log, writer: writer)
+        return try await reservations.starting(slot.id) {
+            try await runtime.createTask(
+                slot.id.description,
+                log: log,
+                writer: writer,
+                hasTerminal: slot.service.needsTerminal
+            )
         }
     }
 

@@ -42,7 +42,10 @@ struct HostFiles: FilesPort {
             EndedLogs(directory: ended).restore(slot.id.description, to: directory)
             try Disk.replace(files.hosts, with: hosts)
             try Disk.replace(files.hostname, with: "\(slot.service.hostname ?? slot.id.description)\n")
-            try Disk.replace(files.resolvConf, with: ProcFile.read(shared) ?? "")
+            try Disk.replace(
+                files.resolvConf,
+                with: Self.resolvConf(ProcFile.read(shared) ?? "", for: slot.service, at: address)
+            )
         }
         return files
     }
@@ -123,16 +126,34 @@ struct HostFiles: FilesPort {
         let extra = slot.service.extraHosts.map { "\($0.address) \($0.name)\n" }.joined()
         let isReplica = !slot.id.isTemporary && !slot.service.extraHosts.contains { $0.name == slot.id.service }
         let aliases = isReplica ? " \(slot.id.service) \(slot.id.serviceDNSName)" : ""
+        // On the host network, no interface has the container's address.
+        let own = (slot.service.networkMode == .host ? nil : address) ?? IPv4Address(127, 0, 0, 1)
+        let overridden = Set(slot.service.extraHosts.map { $0.name.lowercased() })
+        let otherNames = slot.service.aliases.filter { !slot.id.isTemporary && !overridden.contains($0.lowercased()) }
         return """
             127.0.0.1 localhost.localdomain localhost
-            \(address ?? IPv4Address(127, 0, 0, 1)) \(names)\(aliases)
+            \(own) \(names)\(aliases)
             ::1 localhost ip6-localhost ip6-loopback
             fe00::0 ip6-localnet
             ff00::0 ip6-mcastprefix
             ff02::1 ip6-allnodes
             ff02::2 ip6-allrouters
-            \(extra)
+            \(extra)\(otherNames.map { "\(own) \($0)\n" }.joined())
             """
+    }
+
+    /// Adapts the node's resolv.conf to a service. Its `dns` servers are not listed: the nameserver forwards to them.
+    static func resolvConf(_ shared: String, for service: Service, at address: IPv4Address?) -> String {
+        shared.split(separator: "\n").map { line in
+            if line.hasPrefix("search "), !service.dnsSearchDomains.isEmpty {
+                return "search \(service.dnsSearchDomains.joined(separator: " "))\n"
+            }
+            // See ServiceForward.swift for why a container on the host network queries its own address.
+            if line.hasPrefix("nameserver "), service.networkMode == .host, let address {
+                return "nameserver \(address)\n"
+            }
+            return "\(line)\n"
+        }.joined()
     }
 
     /// A name is tried as it is first: the nameserver knows the services of the asking app by their short names. What it does

@@ -65,13 +65,17 @@ actor ServiceAddresses {
     }
 
     private func updateInTurn() async throws {
+        let containers = localContainers()
         directory.zone.apply(.clients(allocator.owners.all.mapValues(\.app)))
+        directory.zone.apply(.resolvers(Self.resolvers(of: containers)))
+        directory.zone.apply(.aliases(aliases()))
         let services = wantedServices()
         guard let addresses = await allocator.assign(services: services.map(\.name)) else { return }
         report(shortage: services.count - addresses.count)
         // DNS changes last, so that no client gets an address before it has rules. It changes even if the firewall fails.
         var failure: (any Error)?
-        do { try await forward(addresses, of: services) } catch { failure = error }
+        let onHost = containers.filter { $0.value.networkMode == .host }.keys.sorted()
+        do { try await forward(addresses, of: services, hostContainers: onHost) } catch { failure = error }
         publish(addresses)
         await nameserver.publishZone()
         if let failure { throw failure }
@@ -79,7 +83,8 @@ actor ServiceAddresses {
 
     private func forward(
         _ addresses: [String: IPv4Address],
-        of services: [(name: String, isStopped: Bool)]
+        of services: [(name: String, isStopped: Bool)],
+        hostContainers: [IPv4Address]
     ) async throws {
         let serving = directory.serving()
         var entries: [String: ServiceAddressPlan.Entry] = [:]
@@ -87,12 +92,48 @@ actor ServiceAddresses {
             guard let address = addresses[name] else { continue }
             entries[name] = .init(address: address, targets: serving[name]?.map(\.address) ?? [], isStopped: isStopped)
         }
-        let (forwards, next) = plan.update(entries, now: clock.now)
+        let (planned, next) = plan.update(entries, now: clock.now)
+        let forwards = planned + hostContainers.map(ServiceForward.hostContainer(at:))
         if let next { controller.wake(at: next) }
         guard forwards != forwarded else { return }
         forwarded = nil
         try await network.forward(forwards)
         forwarded = forwards
+    }
+
+    /// The service of each of this node's containers, by the container's address.
+    private func localContainers() -> [IPv4Address: Service] {
+        let apps = cache.current.apps
+        let owners = allocator.owners.all
+        var former: [String: [ContainerID: Service]] = [:]
+        for app in Set(owners.values.map(\.app)) { former[app] = apps[app]?.placed.former }
+        return owners.compactMapValues { former[$0.app]?[$0] ?? apps[$0.app]?.app.service(named: $0.service) }
+    }
+
+    /// The `dns` and `dns_search` settings of the containers that have any.
+    static func resolvers(of containers: [IPv4Address: Service]) -> [IPv4Address: ClientResolution] {
+        var resolvers: [IPv4Address: ClientResolution] = [:]
+        for (address, service) in containers where !service.dnsServers.isEmpty || !service.dnsSearchDomains.isEmpty {
+            // 127.0.0.11 is the nameserver itself. Other loopback addresses mean a DNS server inside the container.
+            let servers = service.dnsServers.filter { $0 != "127.0.0.11" }.map { server in
+                let isLoopback = server.hasPrefix("127.") || server == "::1"
+                return isLoopback && service.networkMode != .host ? address.description : server
+            }
+            resolvers[address] = ClientResolution(servers: servers, domains: service.dnsSearchDomains)
+        }
+        return resolvers
+    }
+
+    /// By app, the service that each alias names. During a rollout, the old revision's aliases keep working.
+    private func aliases() -> [String: [String: String]] {
+        var aliases: [String: [String: String]] = [:]
+        for (app, desired) in cache.current.apps {
+            for service in desired.specs.reversed().flatMap(\.services) {
+                aliases[app]?[service.name] = nil
+                for alias in service.aliases { aliases[app, default: [:]][alias.lowercased()] = service.name }
+            }
+        }
+        return aliases
     }
 
     /// The services that need an address. Apps that have a container on this node are listed first.

@@ -44,6 +44,7 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
         if slot.service.userNamespace == .auto {
             try await network.makeNamespace("\(slot.id)", users: UserMapping(container: "\(slot.id)").line)
         }
+        if slot.service.networkMode == .host { try await network.bindHostNamespace(for: "\(slot.id)") }
         try await isolation.prepare(slot)
     }
 

@@ -45,7 +45,7 @@ final class DatagramServer {
     private func respond(_ bytes: [UInt8], _ peer: DatagramSocket.Peer, _ now: ContinuousClock.Instant) -> [UInt8]? {
         if exchange(&batch, with: now) != now { rules.sources.log?.catchUp() }
         let (client, version) = (rules.client(at: peer.address), rules.sources.zone.version)
-        var isForAll = !client.isStranger
+        var isForAll = !client.isStranger && rules.sources.zone.resolution(of: peer.address) == nil
         if isForAll, let known = recent.response(to: bytes, version: version, now: now) { return known }
         let decision = rules.decide(bytes, client, overStream: false) { address in
             isForAll = false

@@ -6,6 +6,7 @@ package final class LiveZone: Sendable {
     private let zone: Mutex<Zone>
     /// The app of each of this node's containers.
     private let apps = Mutex<[IPv4Address: String]>([:])
+    private let resolvers = Mutex<[IPv4Address: ClientResolution]>([:])
     private let log = Mutex(ZoneLogWriter())
 
     package init(_ zone: sending Zone = Zone()) {
@@ -27,6 +28,10 @@ package final class LiveZone: Sendable {
     /// - Parameter isComplete: Whether the changes replace the zone's contents.
     func update(with changes: [ZoneChange], isComplete: Bool = false) {
         for case .clients(let new) in changes { apps.withLock { $0 = new } }
+        resolvers.withLock { resolvers in
+            if isComplete { resolvers = [:] }
+            for case .resolvers(let new) in changes { resolvers = new }
+        }
         zone.withLock { zone in
             if isComplete { zone.replace(with: Zone()) }
             for change in changes {
@@ -34,7 +39,8 @@ package final class LiveZone: Sendable {
                 case .records(let records, let source): zone.set(records, of: source)
                 case .services(let names, let app): zone.setServices(names, of: app)
                 case .subnets(let subnets): zone.subnets = subnets
-                case .clients: break
+                case .aliases(let aliases): zone.setAliases(aliases)
+                case .clients, .resolvers: break
                 }
             }
         }
@@ -42,6 +48,11 @@ package final class LiveZone: Sendable {
 
     /// The app of the container on this node that has `address`.
     package func app(at address: IPv4Address) -> String? { apps.withLock { $0[address] } }
+
+    /// The DNS settings of the container that has `address`; nil if it uses the host's.
+    func resolution(of address: IPv4Address?) -> ClientResolution? {
+        address.flatMap { address in resolvers.withLock { $0[address] } }
+    }
 
     /// Another one after each change.
     var version: Int { zone.withLock { $0.version } }

@@ -125,6 +125,7 @@ enum NameserverExplanation {
         case .drop: return "not a query"
         case .respond: break
         }
+        if let app, let full = zone.aliases[name]?[app] { return "an alias in \(app) for \(full)" }
         if let app, zone.entries(name) == nil, let full = name.ofService(in: app), zone.exists(full) {
             let found =
                 zone.entries(full) == nil ? "a service of \(app) without a running replica" : "a service of \(app)"

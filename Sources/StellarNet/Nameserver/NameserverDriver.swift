@@ -95,7 +95,9 @@ final class NameserverDriver {
         case .search(let query):
             let name = query.question.name.lowercased
             // Names below our own domain are ours alone.
-            let domains = rules.sources.host().search.filter {
+            let own = rules.sources.zone.resolution(of: address)?.domains ?? []
+            let resolution = own.isEmpty ? rules.sources.host() : HostResolution(servers: [], domains: own)
+            let domains = resolution.search.filter {
                 !$0.isWithin(Zone.domain) && rules.authority.own($0) == nil
             }
             let names = domains.compactMap(name.followed)
@@ -128,6 +130,11 @@ final class NameserverDriver {
         for address: IPv4Address?,
         _ finish: @escaping (Forwarding.Outcome) -> Void
     ) {
+        var query = query
+        query.ownServers =
+            rules.sources.zone.resolution(of: address)?.servers.prefix(Forwarding.maximumAttempts).compactMap {
+                DNSUpstream($0)
+            } ?? []
         let now = ContinuousClock.now
         if let known = cache.response(for: query, now: now) { return finish(.response(known)) }
         let shared = pending[query]
@@ -138,7 +145,8 @@ final class NameserverDriver {
             shared.clients.append((address, finish))
             return
         }
-        let servers = health.servers(rules.sources.host().servers, now: now)
+        let servers =
+            query.ownServers.isEmpty ? health.servers(rules.sources.host().servers, now: now) : query.ownServers
         guard !servers.isEmpty else {
             waiting.giveBack(address)
             return finish(unanswered(query, .failure(.serverFailure)))
@@ -175,7 +183,7 @@ final class NameserverDriver {
                     perform(next, for: query, state)
                 } else {
                     // A connection that fails says nothing of the datagrams.
-                    if transport == .datagram { health.failed(server, now: .now) }
+                    if transport == .datagram, query.ownServers.isEmpty { health.failed(server, now: .now) }
                     perform(state.forwarding.failed(using: &generator), for: query, state)
                 }
             }

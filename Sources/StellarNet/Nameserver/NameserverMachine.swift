@@ -11,7 +11,8 @@ import StellarCore
 ///   the type gives an empty response, a name that does not exist NXDOMAIN: resolvers stop at the second and go on after the
 ///   first. Both have the SOA record that says so (RFC 2308).
 /// - The same holds for the addresses of containers (`2.0.16.172.in-addr.arpa`).
-/// - Containers of an app find its services by their short names, `redis`, `redis.0` and `tasks.redis`.
+/// - Containers of an app find its services by their short names, `redis`, `redis.0` and `tasks.redis`, and by their aliases.
+///   Within the app, an alias hides all other records of that name.
 /// - Any other address of a name without a dot is searched in the host's search domains only: no upstream server knows hosts
 ///   by such names.
 /// - Everything else goes to the upstream servers, if the client wants recursion.
@@ -147,6 +148,10 @@ private struct Answering {
         guard isInternet, !question.type.isInstruction else { return refusal(.refused) }
 
         let asked = question.name.lowercased
+        if let services = zone.aliases[asked], let app = client.address.flatMap(apps), let full = services[app] {
+            guard let entries = zone.entries(full) else { return denial(.noError, of: asked) }
+            return respond(full, entries, zone)
+        }
         let name = zone.entries(asked) == nil ? authority.own(asked) ?? asked : asked
         if let entries = zone.entries(name) { return respond(name, entries, zone) }
         if name.isWithin(Zone.domain) {

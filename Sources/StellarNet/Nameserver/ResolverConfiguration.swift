@@ -111,6 +111,19 @@ package struct HostResolution: Sendable, Hashable {
     }
 }
 
+/// A container's own DNS settings. For an empty list, the host's setting applies.
+package struct ClientResolution: Sendable, Hashable, Codable {
+    /// The IP addresses of the upstream servers.
+    package var servers: [String]
+    /// The search domains.
+    package var domains: [String]
+
+    package init(servers: [String], domains: [String]) {
+        self.servers = servers
+        self.domains = domains
+    }
+}
+
 /// How the host itself resolves names, also after its network has changed (DHCP, a VPN).
 package final class HostResolvers: Sendable {
     /// How old it can be. Reading the few lines takes some microseconds.

@@ -7,6 +7,8 @@ struct UpstreamQuery: Hashable, Sendable {
     /// With an OPT record (RFC 6891).
     private let isExtended: Bool
     private let wantsSignatures: Bool
+    /// The client's own upstream servers; empty for the host's. Clients with different servers never share responses.
+    var ownServers: [DNSUpstream] = []
 
     /// - Parameter target: replaces the client's name, see ``NameserverMachine/Decision/follow``.
     init(_ query: DNSQuery, target: DNSName? = nil) {

@@ -44,6 +44,8 @@ package struct Zone: Sendable {
     private var owners: [Source: [DNSName]] = [:]
     /// The names of services, which exist also while no replica runs.
     private var services: [String: [DNSName]] = [:]
+    /// For each alias, the full name of the service that it stands for in each app.
+    private(set) var aliases: [DNSName: [String: DNSName]] = [:]
     /// Wildcards are rare: without one no query looks for them.
     private var wildcards = 0
     /// Grows with each change.
@@ -123,6 +125,20 @@ package struct Zone: Sendable {
         for name in services[app] ?? [] { exists(name, -1) }
         for name in new { exists(name, 1) }
         services[app] = new.isEmpty ? nil : new
+        version += 1
+    }
+
+    /// Replaces all aliases.
+    ///
+    /// - Parameter new: By app, the name of the service that each alias stands for.
+    mutating func setAliases(_ new: [String: [String: String]]) {
+        aliases = [:]
+        for (app, services) in new {
+            for (alias, service) in services {
+                guard let name = DNSName(alias)?.lowercased else { continue }
+                aliases[name, default: [:]][app] = DNSName(service)?.ofService(in: app)
+            }
+        }
         version += 1
     }
 

@@ -15,6 +15,10 @@ package enum ZoneChange: Sendable, Hashable, Codable {
     case subnets([IPv4Subnet])
     /// The app of each of this node's containers.
     case clients([IPv4Address: String])
+    /// The DNS settings of this node's containers, for those that have their own.
+    case resolvers([IPv4Address: ClientResolution])
+    /// By app, the name of the service that each alias stands for.
+    case aliases([String: [String: String]])
 
     /// The same change without contents.
     fileprivate var key: ZoneChange {
@@ -23,6 +27,8 @@ package enum ZoneChange: Sendable, Hashable, Codable {
         case .services(_, let app): .services([], app: app)
         case .subnets: .subnets([])
         case .clients: .clients([:])
+        case .resolvers: .resolvers([:])
+        case .aliases: .aliases([:])
         }
     }
 

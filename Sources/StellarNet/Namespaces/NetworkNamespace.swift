@@ -73,6 +73,17 @@ package enum NetworkNamespace {
         )
     }
 
+    /// Binds the calling process's own network namespace at `path`. Keeps a namespace that is already bound there.
+    static func bindOwnNow(at path: String) throws {
+        if try existsNow(at: path) { return }
+        try makeFile(path)
+        try HostMounts.run {
+            guard mount("/proc/thread-self/ns/net", path, nil, UInt(MS_BIND), nil) == 0 else {
+                throw SystemCallError(errno, "bind the host's network namespace at \(path)")
+            }
+        }
+    }
+
     private static func makeFile(_ path: String) throws {
         try FileSystem.makeDirectories(FileSystem.parent(of: path))
         let file = open(path, O_CREAT | O_RDONLY | O_CLOEXEC, 0o444)

@@ -164,7 +164,10 @@ extension DesiredApp {
     /// - Parameter numbers: the replica numbers that exist after the batch, by service.
     private func placement(of numbers: [String: [Int]], _ input: PlacementInput) throws -> Assignment {
         var changing = app
-        changing.services = app.services.filter { numbers[$0.name] != nil }
+        changing.services = app.services.compactMap { service in
+            guard let count = numbers[service.name]?.count else { return nil }
+            return count > service.replicas ? keepingNodes(of: service, input) : service
+        }
         var input = input
         input.before = rollout?.former.first?.app
         for (slot, node) in assignment.entries where numbers[slot.service] == nil {
@@ -177,6 +180,20 @@ extension DesiredApp {
             result[slot] = node
         }
         return result
+    }
+
+    /// Limits a service with bind mounts to its current nodes, so that the extra replicas of an update find the same files.
+    private func keepingNodes(of service: Service, _ input: PlacementInput) -> Service {
+        guard !service.pinningPaths.isEmpty, service.startsFirst else { return service }
+        let allowed = Placement.candidates(for: service, among: input.nodes + input.unavailable).map(\.id)
+        let current = nodes(of: service.name).intersection(allowed)
+        guard !current.isEmpty else { return service }
+        var preference = service.placementPreference ?? PlacementPreference()
+        preference.nodeIDs = current.sorted()
+        preference.labels = [:]
+        var limited = service
+        limited.placementPreference = preference
+        return limited
     }
 
     /// The first batch of a rollback to the previous revision.

@@ -77,10 +77,10 @@ package struct VolumeCommands: Sendable {
             )
         }
         let services = volumes.flatMap { desired?.app.services(using: $0) ?? [] }
-        if requested == nil, let service = services.first(where: { !$0.writableFolders.isEmpty }) {
+        if requested == nil, let service = services.first(where: { !$0.pinningPaths.isEmpty }) {
             throw AppError(
                 .failedPrecondition,
-                "\(app).\(service.name) also has writable bind mounts, which do not move. Copy them yourself, and then name "
+                "\(app).\(service.name) also has bind mounts, which do not move. Copy them yourself, and then name "
                     + "the node: sctl volumes move \(volumes[0]) --to NODE"
             )
         }

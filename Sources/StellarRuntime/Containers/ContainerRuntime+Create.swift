@@ -40,7 +40,7 @@ extension ContainerRuntime {
             image: specification.image
         )
         var user: ImageUser?
-        if !ImageUser.needsFiles(service.process, image: image.user) {
+        if !ImageUser.needsFiles(service.process, image: image.user), service.additionalGroups.isEmpty {
             user = try specified(specification) { () throws(SpecError) in try ImageUser.resolve(service.process) }
         }
         // The snapshot comes before the record: a record alone would hide that the snapshot is missing.
@@ -159,7 +159,9 @@ extension ContainerRuntime {
             // Numeric ids need no file.
             let kind = mounts.first?.type ?? "unknown"
             do {
-                return try ImageUser.resolve(service.process, image: image.user)
+                return try ImageUser.resolve(service.process, image: image.user).adding(
+                    groups: service.additionalGroups
+                )
             } catch {
                 throw RPCError(
                     .failedPrecondition,
@@ -173,6 +175,7 @@ extension ContainerRuntime {
         }
         do {
             return try ImageUser.resolve(service.process, image: image.user, passwd: passwd, group: group)
+                .adding(groups: service.additionalGroups, file: group)
         } catch {
             throw RPCError(.failedPrecondition, "service \"\(service.name)\": \(error)")
         }

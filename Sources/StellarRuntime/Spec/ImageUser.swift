@@ -71,6 +71,25 @@ package struct ImageUser: Hashable, Sendable {
         return ImageUser(uid: uid, gid: gid, additionalGids: [gid] + others.sorted())
     }
 
+    /// Adds the groups of a service's `group_add`.
+    ///
+    /// - Parameter file: the contents of the image's /etc/group; nil if it has none.
+    /// - Throws: ``SpecError`` for a name that is not in the file.
+    package func adding(groups names: [String], file: [UInt8]? = nil) throws(SpecError) -> ImageUser {
+        let known = Self.groups(file)
+        var user = self
+        for name in names {
+            guard let gid = UInt32(name) ?? known.first(where: { $0.name == name })?.gid else {
+                throw SpecError(
+                    description: "group_add: there is no group \"\(name)\" in the image's /etc/group; "
+                        + "use an existing one, or a number"
+                )
+            }
+            if !user.additionalGids.contains(gid) { user.additionalGids.append(gid) }
+        }
+        return user
+    }
+
     private struct UserEntry {
         var name: Substring
         var uid: UInt32

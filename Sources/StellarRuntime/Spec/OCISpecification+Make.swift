@@ -1,4 +1,12 @@
-import StellarCore
+package import StellarCore
+
+extension Service {
+    /// Whether the process runs on a pseudo-terminal.
+    ///
+    /// A terminal is also how standard input stays open: containerd's shim connects it to /dev/null whenever a separate
+    /// program writes the log. The shim owns the terminal, so it outlives the daemon.
+    package var needsTerminal: Bool { hasTerminal || keepsInputOpen }
+}
 
 extension OCISpecification {
     /// The specification of a container: containerd's defaults, overridden by the image's configuration, overridden by
@@ -9,9 +17,10 @@ extension OCISpecification {
     package static func make(_ input: SpecInput) throws(SpecError) -> OCISpecification {
         let service = input.service
         let capabilities = try SpecDefaults.capabilities(service, of: input.host)
+        let networkSettings = service.networkMode == .host ? [:] : SpecDefaults.networkSettings
         let linux = Linux(
             resources: try resources(input),
-            sysctl: SpecDefaults.networkSettings.merging(service.sysctls) { $1 },
+            sysctl: networkSettings.merging(service.sysctls) { $1 },
             cgroupsPath: "/\(input.namespace)/\(input.id)",
             namespaces: namespaces(input),
             devices: input.devices.isEmpty ? nil : input.devices,
@@ -27,9 +36,10 @@ extension OCISpecification {
                 cwd: service.process.workdir ?? nonEmpty(input.image.workingDirectory) ?? "/",
                 capabilities: Capabilities(bounding: capabilities, effective: capabilities, permitted: capabilities),
                 rlimits: try limits(input),
-                noNewPrivileges: !service.privileged,
+                noNewPrivileges: service.noNewPrivileges,
                 // Not containerd's own, which protects it: the kernel would kill everything else first.
-                oomScoreAdj: try outOfMemoryScore(input)
+                oomScoreAdj: try outOfMemoryScore(input),
+                terminal: service.needsTerminal ? true : nil
             ),
             root: Root(path: "rootfs", readonly: service.readOnly),
             hostname: service.hostname ?? input.id,
@@ -59,7 +69,8 @@ extension OCISpecification {
     private static func environment(_ input: SpecInput) -> [String] {
         var names: [Substring] = []
         var entries: [Substring: String] = [:]
-        let defaults = [SpecDefaults.path, "HOSTNAME=\(input.service.hostname ?? input.id)"]
+        var defaults = [SpecDefaults.path, "HOSTNAME=\(input.service.hostname ?? input.id)"]
+        if input.service.hasTerminal { defaults.append("TERM=xterm") }
         for entry in defaults + input.image.environment + input.service.process.env {
             let name = entry.prefix { $0 != "=" }
             if entries.updateValue(entry, forKey: name) == nil { names.append(name) }

@@ -30,6 +30,8 @@ package struct OCISpecification: Codable, Hashable, Sendable {
         package var noNewPrivileges: Bool
         /// The higher, the earlier the kernel kills it when memory runs out: from -1000 to 1000 (proc(5), `oom_score_adj`).
         package var oomScoreAdj: Int
+        /// Whether the process gets a pseudo-terminal; nil is false.
+        package var terminal: Bool?
     }
 
     package struct User: Codable, Hashable, Sendable {

@@ -45,12 +45,20 @@ extension ContainerRuntime {
     /// Sets up a container's process without running it: shim, namespaces, mounts and cgroups are made. The network
     /// namespace may still be empty. Safe to repeat; a task that has ended is replaced.
     ///
-    /// - Parameter writer: the program that writes the log; without it the shim does, without times and without an end.
+    /// - Parameters:
+    ///   - writer: the program that writes the log. Without it, the shim writes a log that has no timestamps or size limit.
+    ///   - hasTerminal: must be true if the container's specification asks for a terminal.
     /// - Returns: the process id in the node's pid namespace.
     @discardableResult
-    package func createTask(_ id: String, log: String, writer: LogWriter? = nil) async throws -> UInt32 {
+    package func createTask(
+        _ id: String,
+        log: String,
+        writer: LogWriter? = nil,
+        hasTerminal: Bool = false
+    ) async throws -> UInt32 {
         var request = ContainerdTasksCreateTaskRequest()
         request.containerID = id
+        request.terminal = hasTerminal
         if let mounts = prepared.take(id) {
             request.rootfs = mounts
         } else {
@@ -71,7 +79,9 @@ extension ContainerRuntime {
         } catch {
             let message = (error as? RPCError)?.message ?? ""
             // The first runtime starts no program for a log: a container of an earlier release can have it.
-            if writer != nil, message.contains("namespace is required") { return try await createTask(id, log: log) }
+            if writer != nil, message.contains("namespace is required") {
+                return try await createTask(id, log: log, hasTerminal: hasTerminal)
+            }
             guard let bundle = LeftBundle(inError: message, container: id, namespace: namespace) else { throw error }
             guard try await clear(bundle, of: id) else { return try await takeOver(request) }
             return try await requestTask(request)

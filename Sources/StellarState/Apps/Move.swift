@@ -61,6 +61,17 @@ extension DesiredApp {
         move.from == node && move.runsOn == .both && assignment[id].map { $0 != node } ?? false
     }
 
+    /// Notes for the user, one for each service whose bind mounts pin its replicas to their nodes.
+    package var bindMountNotes: [String] {
+        app.services.compactMap { service in
+            let paths = service.pinningPaths.sorted().joined(separator: ", ")
+            let nodes = nodes(of: service.name).sorted().joined(separator: ", ")
+            guard !paths.isEmpty, !nodes.isEmpty, !service.isGlobal else { return nil }
+            return "\(app.name).\(service.name) mounts \(paths) from the host, so it is pinned to \(nodes) "
+                + "and does not move to another node after a failure"
+        }
+    }
+
     package var movesUnderWay: [ContainerID: Move] { moves.filter { !$0.value.isOver } }
 
     /// The nodes that run replicas of a service.
@@ -79,6 +90,7 @@ extension Service {
         if isGlobal { return "it is one for each node" }
         if let node { return "its app file says that it runs on \(node)" }
         if !volumes.isEmpty { return "its volumes are on its node" }
-        return writableFolders.isEmpty ? nil : "its data is in folders of its node"
+        if !writableFolders.isEmpty { return "its data is in folders of its node" }
+        return pinningPaths.min().map { "it mounts \($0) from its node" }
     }
 }

@@ -123,15 +123,31 @@ extension PortTable {
                 return "port \(entry.port) of \(entry.service) is published by \(other.service); use another one"
             }
         }
-        let all = [app] + apps.map(\.app).filter { $0.name != app.name }
-        let served = all.lazy.compactMap { app in app.firstHost.map { (host: $0, app: app.name) } }.first
-        let takesFront = { (entry: Entry) in
-            entry.port.transport == .tcp && front.contains { entry.port.ports.contains($0) }
+        let all = [app] + apps.map(\.app).filter { $0.name != app.name }.sorted { $0.name < $1.name }
+        guard let served = all.first(where: \.hasHost), let host = served.firstHost else { return nil }
+        let claims = front.flatMap { port in
+            let published = (own + others).filter { $0.port.transport == .tcp && $0.port.ports.contains(port) }
+            return published.map { (app: $0.app, service: $0.service, port: port) }
+                + all.flatMap { app in
+                    app.services.filter { $0.listensOnHost(port: port) }.map {
+                        (app.name, "\(app.name).\($0.name)", port)
+                    }
+                }
         }
-        guard let served, let entry = (own + others).first(where: takesFront) else { return nil }
-        return
-            "port \(entry.port) of \(entry.service) is the proxy's, which serves \(served.host) of app \(served.app); "
-            + "use an http endpoint, or another port"
+        guard let claim = claims.first(where: { $0.app == app.name }) ?? claims.first(where: { _ in app.hasHost })
+        else {
+            return nil
+        }
+        return "\(claim.service) uses port \(claim.port) of the nodes, which Stellar's proxy needs to serve \(host) of "
+            + "app \(served.name). Either serve \(claim.service) through the proxy too, by replacing the port with an "
+            + "HTTP endpoint (\"endpoints\", or x-ports in a compose file), or move it to another port, such as 8080"
+    }
+}
+
+extension Service {
+    /// Whether the service declares a TCP port that it opens on the node itself.
+    fileprivate func listensOnHost(port: UInt16) -> Bool {
+        networkMode == .host && endpoints.contains { $0.port == port && $0.protocol != .udp }
     }
 }
 

@@ -91,6 +91,32 @@ private func addresses(_ message: DNSMessage) -> [[UInt8]] {
         await upstream.stop()
     }
 
+    @Test func aClientWithItsOwnServersSharesNoResponses() async throws {
+        let host = try await ScriptedUpstream { [(addressResponse($0.bytes, truth), false)] }
+        let own = try await ScriptedUpstream { [(addressResponse($0.bytes, lie), false)] }
+        let sources = NameserverSources(upstreams: [host.upstream])
+        let settings = ClientResolution(servers: [own.upstream.description], domains: [])
+        sources.zone.apply(.resolvers([IPv4Address(127, 0, 0, 2): settings]))
+        let query = try queryBytes("www.example.org")
+        let eventLoop = MultiThreadedEventLoopGroup.singleton.next()
+        let replies = Mutex<[String: [UInt8]]>([:])
+        try await eventLoop.submit {
+            let configuration = NameserverConfiguration(address: IPv4Address(127, 0, 0, 1))
+            let driver = NameserverDriver(configuration: configuration, sources: sources, eventLoop: eventLoop)
+            for client in ["127.0.0.2", "127.0.0.3"] {
+                driver.resolve(query, from: try SocketAddress(ipAddress: client, port: 1), overStream: false) { bytes in
+                    replies.withLock { $0[client] = bytes }
+                }
+            }
+        }.get()
+        let all = try await eventually("both responses", within: .seconds(60)) {
+            replies.withLock { $0.count == 2 ? $0 : nil }
+        }
+        #expect(try all.mapValues { addresses(try DNSMessage($0)) } == ["127.0.0.2": [lie], "127.0.0.3": [truth]])
+        await host.stop()
+        await own.stop()
+    }
+
     @Test func equalQueriesShareOneExchange() async throws {
         let upstream = try await ScriptedUpstream { [(addressResponse($0.bytes, truth), false)] }
         let queries = try (UInt16(0)..<40).map {

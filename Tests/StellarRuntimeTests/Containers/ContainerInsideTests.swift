@@ -166,7 +166,9 @@ struct ContainerInsideTests {
         try await Workshop.with { shop in
             let script = "grep -E 'CapBnd|NoNewPrivs|Seccomp:' /proc/self/status | tr -s '\\t ' ' '"
             let standard = try await shop.run("c.a.0", script)
-            #expect(standard.output == "CapBnd: 00000000a80405fb\nNoNewPrivs: 1\nSeccomp: 2\n")
+            #expect(standard.output == "CapBnd: 00000000a80405fb\nNoNewPrivs: 0\nSeccomp: 2\n")
+            let confined = try await shop.run("c.d.0", script) { $0.noNewPrivileges = true }
+            #expect(confined.output == "CapBnd: 00000000a80405fb\nNoNewPrivs: 1\nSeccomp: 2\n")
             let changed = try await shop.run("c.b.0", script) {
                 $0.capabilities = Capabilities(add: ["CAP_NET_ADMIN"], drop: ["ALL"])
             }

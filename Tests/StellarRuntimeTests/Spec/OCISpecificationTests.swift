@@ -78,7 +78,7 @@ struct OCISpecificationTests {
             #""process":{"args":["redis-server"],"capabilities":{"bounding":[\#(capabilities)],"#,
             #""effective":[\#(capabilities)],"permitted":[\#(capabilities)]},"cwd":"/data","#,
             #""env":["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin","#,
-            #""HOSTNAME=example.redis.0","A=1","B=2"],"noNewPrivileges":true,"oomScoreAdj":0,"#,
+            #""HOSTNAME=example.redis.0","A=1","B=2"],"noNewPrivileges":false,"oomScoreAdj":0,"#,
             #""rlimits":[{"hard":524288,"soft":1024,"type":"RLIMIT_NOFILE"}],"#,
             #""user":{"additionalGids":[0],"gid":0,"uid":0}},"root":{"path":"rootfs","readonly":false}}"#,
         ].joined()

@@ -1,0 +1,55 @@
+import Testing
+
+@testable import StellarCore
+
+@Suite struct ContainerOptionTests {
+    private func parse(_ services: String...) throws -> App {
+        let objects = zip(["web", "db"], services).map { #"{"name": "\#($0)", "image": "i", \#($1)}"# }
+        return try AppFile.parse(#"{"name": "a", "services": [\#(objects.joined(separator: ","))]}"#)
+    }
+
+    @Test func aPortWithoutAHostPortIsAnEndpoint() throws {
+        let ports = #""ports": ["3000", "3000/udp", "3000/tcp", "8080:80", "70-71"]"#
+        let app = try parse(ports + #", "endpoints": [{"service": "own", "port": 70}]"#)
+        #expect(app.services[0].ports.map(\.description) == ["8080:80"])
+        #expect(app.services[0].endpoints.map(\.service) == ["own", "tcp-3000", "udp-3000", "tcp-71"])
+        try app.validate()
+    }
+
+    @Test func twoServicesCannotHaveTheSameName() throws {
+        _ = try parse(#""aliases": ["WEB", "my_app"]"#, #""aliases": ["DB.main"]"#)
+        for alias in ["DB", "db.MAIN"] {
+            let error = #expect(throws: AppFileErrors.self) {
+                try parse(#""aliases": ["\#(alias)"]"#, #""aliases": ["DB.main"]"#)
+            }
+            #expect(error?.description.contains("is already a name of service") == true)
+        }
+    }
+
+    @Test func theHostNetworkNeedsAdminAndAllowsOneReplicaPerNode() throws {
+        let app = try parse(#""network": "host", "replicas": 2"#)
+        #expect(app.services[0].privileges(allowedMounts: []) == ["the host network"])
+        #expect(!app.services[0].startsFirst)
+        var together = Assignment()
+        for replica in 0..<2 { together[ContainerID(app: "a", service: "web", replica: replica)] = "n1" }
+        let nodes = [Node(id: "n1"), Node(id: "n2")]
+        let placed = try Placement.assign(app, to: PlacementInput(nodes: nodes), keeping: together)
+        #expect(placed.entries.map(\.node) == ["n1", "n2"])
+        #expect(throws: PlacementErrors.self) {
+            try Placement.assign(app, to: PlacementInput(nodes: [nodes[0]]), keeping: Assignment())
+        }
+    }
+
+    @Test(arguments: [
+        ("/srv", "ro", true), ("/srv", "rw", true), ("/running", "ro", true), ("/run/app", "rw", true),
+        ("/run/dbus", "ro", false), ("/lib/modules", "ro", false), ("/etc/localtime", "rw", false),
+    ])
+    func bindMountsPinUnlessEveryNodeHasThePath(path: String, option: String, pins: Bool) {
+        let service = Service(
+            name: "web",
+            image: "i",
+            mounts: [Mount(source: path, destination: "/x", options: [option])]
+        )
+        #expect(service.pinningPaths == (pins ? [path] : []))
+    }
+}
