@@ -28,6 +28,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "response": fuzzResponse,
     "request": fuzzRequest,
     "scenario": fuzzScenario,
+    "secrets": fuzzSecrets,
     "spec": fuzzSpec,
     "store": fuzzStore,
     "stream": fuzzStream,

@@ -1,0 +1,9 @@
+@testable import StellarCore
+
+@Sendable func fuzzSecrets(_ input: [UInt8]) {
+    let text = String(decoding: input, as: UTF8.self)
+    let restored = Secret.expand(text) { Array("secret://\($0)".utf8) }
+    require(restored.elementsEqual(text.utf8), "expansion changes only references")
+    require(input.contains(UInt8(ascii: "@")) || text.maskingURLPasswords == text, "only passwords are masked")
+    _ = text.maskingURLPasswords
+}
