@@ -53,7 +53,7 @@ struct DeployOutcomeTests {
             let log = try await first.sctl("logs", "web.main.0")
             #expect(log.hasPrefix("version one\n101\n") && log.contains("no newline"), "\(log)")
 
-            let worker = first.file("worker.json", shellApp("worker", image, "echo bye; sleep 2; exit 1", ""))
+            let worker = try first.file("worker.json", shellApp("worker", image, "echo bye; sleep 2; exit 1", ""))
             for _ in 0..<2 {
                 let looping = try await first.run("deploy", "-f", worker)
                 #expect(looping.status == 9 && looping.errors.contains("| bye"), "\(looping)")
