@@ -176,7 +176,7 @@ final class FakeNodes: Sendable {
         let (one, other) = (try self[one], try self[other])
         let buckets = [
             StoreBucket.apps, StoreBucket.rollouts, StoreBucket.placements, StoreBucket.confirmed, StoreBucket.history,
-            StoreBucket.nodes, StoreBucket.volumes,
+            StoreBucket.files, StoreBucket.nodes, StoreBucket.volumes,
         ]
         try await other.store.take(one.store.everything.filter { buckets.contains($0.key.bucket) })
         try await one.store.take(other.store.everything.filter { buckets.contains($0.key.bucket) })
