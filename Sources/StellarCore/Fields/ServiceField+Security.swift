@@ -112,7 +112,7 @@ extension HealthCheck {
         let visible: Probe =
             switch probe {
             case .tcp, .grpc, .none: probe
-            case .exec(let command): .exec(command.map(\.maskingURLPasswords))
+            case .exec(let command): .exec(command: command.map(\.maskingURLPasswords))
             case .http(let request):
                 .http(Request(port: request.port, path: request.path, status: request.status, body: request.body))
             }
