@@ -125,12 +125,12 @@ extension PortTable {
         }
         let all = [app] + apps.map(\.app).filter { $0.name != app.name }.sorted { $0.name < $1.name }
         guard let served = all.first(where: \.hasHost), let host = served.firstHost else { return nil }
-        let claims = front.flatMap { port in
+        let claims = front.flatMap { port -> [(app: String, service: String, port: UInt16)] in
             let published = (own + others).filter { $0.port.transport == .tcp && $0.port.ports.contains(port) }
             return published.map { (app: $0.app, service: $0.service, port: port) }
                 + all.flatMap { app in
                     app.services.filter { $0.listensOnHost(port: port) }.map {
-                        (app.name, "\(app.name).\($0.name)", port)
+                        (app: app.name, service: "\(app.name).\($0.name)", port: port)
                     }
                 }
         }
