@@ -36,6 +36,8 @@ struct DeployedFilesTests {
             let front = cluster.nodes[0]
             let worker = cluster.nodes[1]
             try await cluster.form()
+            // With `userns`, the container's root has to reach containerd's directories.
+            try await ChildProcess.check("chmod", ["a+x", cluster.directory])
             func shell(_ service: String, _ script: String) async throws -> String {
                 try await worker.sctl("exec", "shop.\(service)", "--", "sh", "-ec", script)
             }
