@@ -33,7 +33,13 @@ package final class Connection {
     init(path: String) throws {
         keys = try StorageKeys(ofDatabase: path)
         // Only a new database gets a key. A new key beside an existing one would hide that the right key is missing.
-        if keys.all.isEmpty, access(path, F_OK) != 0 { try keys.addKey() }
+        if keys.all.isEmpty, access(path, F_OK) != 0 {
+            do {
+                try keys.addKey()
+            } catch {
+                throw StorageError(error.code, "cannot create \(path): \(error.message)")
+            }
+        }
         // SQLite would let everybody read it; what stands in the apps is for their owner. Its other files get its mode.
         let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         if descriptor >= 0 {

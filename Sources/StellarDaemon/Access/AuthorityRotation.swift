@@ -32,7 +32,8 @@ struct AuthorityRotation: Sendable {
     func run() async throws {
         // Otherwise the holder of the old key could join and get the new one.
         try await credentials.records.closeWindow()
-        let unavailable = await nodes().filter { $0.belongs && !$0.isAvailable }
+        // This includes a node whose daemon was stopped. It could not come back with a certificate of the old authority.
+        let unavailable = await nodes().filter { !$0.isAvailable }
         guard unavailable.isEmpty else {
             throw AccessError(
                 .failedPrecondition,
