@@ -15,6 +15,7 @@ enum WordPressImages {
                 .init("etc/apache2/apache2.conf", .text(apacheConfiguration)),
                 .init("etc/php.ini", .text("extension=mysqlnd\nextension=mysqli\nextension=ctype\n")),
                 .init("usr/share/wordpress/wp-config.php", .text(wordpressConfiguration)),
+                .init("run", .directory),
                 .init("var/www/html", .directory, owner: 33),
             ]
         )
