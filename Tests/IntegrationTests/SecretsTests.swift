@@ -28,6 +28,8 @@ struct SecretsTests {
             let image = try await cluster.push("busybox", .busybox())
             let front = cluster.nodes[0]
             let home = cluster.nodes[1]
+            // With `userns`, the container's root has to reach containerd's directories.
+            try await ChildProcess.check("chmod", ["a+x", cluster.directory])
             try await cluster.form()
             func set(_ value: String) async throws -> ChildProcess.Result {
                 try await front.inside("sh", "-c", "echo \(value) | \(front.client) secrets set shop.pw")
