@@ -46,8 +46,10 @@ package struct ContainerSecrets: Sendable {
 
     /// The mounts of a service's secret files.
     package func mounts(of service: Service, container id: String) -> [Mount] {
-        service.secrets.enumerated().map { index, file in
-            Mount(source: "\(directory)/\(id)/\(index)", destination: file.destination, options: ["ro"])
+        // In a user namespace, a bind mount must repeat the flags of its source (mount_namespaces(7)).
+        let options = ["ro", "nosuid", "nodev", "noexec"]
+        return service.secrets.enumerated().map { index, file in
+            Mount(source: "\(directory)/\(id)/\(index)", destination: file.destination, options: options)
         }
     }
 
