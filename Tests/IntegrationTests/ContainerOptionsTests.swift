@@ -33,7 +33,8 @@ struct ContainerOptionsTests {
             try await eventually("the terminal's output is logged") {
                 try await first.sctl("logs", "shop.db").contains(/pts\/0\s[\s\S]*xterm/) ? true : nil
             }
-            #expect(try await first.exec("shop.shell.0", "id", "-G").output.hasSuffix(" 2000 44\n"))
+            let groups = try await first.exec("shop.shell.0", "id", "-G").output
+            #expect(Set(groups.split(whereSeparator: \.isWhitespace)) == ["0", "44", "2000"])
             #expect(try await first.exec("shop.shell.0", "cat", "/etc/resolv.conf").output.contains("corp.example"))
             #expect(try await second.inside("curl", "-sf", "--noproxy", "*", "http://127.0.0.1:8123/group").status == 0)
             #expect(try await first.lookUp("db.main").isEmpty, "only the app's containers resolve its aliases")
