@@ -138,7 +138,7 @@ extension ServiceTranslator {
     /// A path in the project becomes a volume if it is a place for data, and is shipped if it has content.
     private mutating func projectPath(_ source: String, as mount: ComposeValue) {
         let name = Name.suggestion(for: "dir-\(source)")
-        let kind = project.files.kind(of: "\(project.directory)/\(source)")
+        let kind = project.files.kind(of: LexicalPath.absolute(source, in: project.directory))
         // A service may read a directory that another one fills.
         let isFilled = project.services.contains { service in
             service["volumes"]?.items.contains { $0["source"]?.text == source && $0.createsDirectory(source) } == true
