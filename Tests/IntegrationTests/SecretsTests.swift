@@ -89,7 +89,8 @@ struct SecretsTests {
             // One side of a partition deletes a secret while the other starts to use it.
             try await front.sctl("secrets", "generate", "late.pw")
             try await cluster.split([[front], [home]])
-            let late = shellApp("late", image, "sleep 600", #", "node": "\#(home.name)", "secrets": ["pw"]"#)
+            let fast = #""pull_policy": "never", "update": {"min_healthy_time": "0s", "order": "stop_first"}"#
+            let late = shellApp("late", image, "sleep 600", #", "node": "\#(home.name)", "secrets": ["pw"], \#(fast)"#)
             async let removed = front.sctl("secrets", "rm", "late.pw")
             try await home.sctl("deploy", "-f", home.file("late.json", late))
             _ = try await removed
