@@ -110,7 +110,13 @@ extension ClusterSimulation {
             guard let directory = hosts[home].disk.volumes[volume], directory.status.role == .primary,
                 let contents = hosts[home].disk.contents[directory.inode]
             else {
-                if !volumeLedger.hasLostDisks { add(.lostWrite, volume, "is missing from node \(home)") }
+                // An operator can delete the target's copy in the last moment of a move. The source must then keep every write.
+                let isKept =
+                    volumeLedger.deleted.contains(volume)
+                    && hosts.compactMap { $0.disk.contents(of: volume) }.contains {
+                        $0.writes[$0.branch] ?? 0 == volumeLedger.branches[$0.branch].length
+                    }
+                if !volumeLedger.hasLostDisks, !isKept { add(.lostWrite, volume, "is missing from node \(home)") }
                 continue
             }
             let isExplained = volumeLedger.branches[contents.branch].isChosen || volumeLedger.deleted.contains(volume)
