@@ -284,7 +284,9 @@ struct ProxyProtocolTests {
             func says(_ text: String) async throws {
                 try await eventually(text) { try await "\(node.run("proxy", "status"))".contains(text) ? true : nil }
             }
-            try await create("web", image, [Self.endpoint("web.test")], on: node)
+            let app = shellApp("web", image, "exec /webapp serve 8080", #", "endpoints": ["web.test:8080/https"]"#)
+            let deploy = try await node.run("deploy", "-f", node.file("web.json", app))
+            #expect(deploy.status == 9 && deploy.errors.contains("no node is running the proxy"), "\(deploy)")
             try await says("apt install caddy")
             try await ChildProcess.check("chmod", ["+x", node.file("caddy", "#!/bin/sh\necho v2.5.0\n")])
             try await node.sctl("apps", "scale", "web", "2")

@@ -67,7 +67,9 @@ struct ApplicationService: Sendable {
                 let note: @Sendable (String) async throws -> Void = { text in
                     try await writer.send(.with { ($0.node, $0.message) = (apps.context.node.id, text) })
                 }
-                try await respond(writer, to: call, warnsOfProblems: true, deploying: request.name) {
+                // A change that keeps the images, such as `cluster forget --move-apps`, is not a deploy.
+                let deployed = request.keepImages ? nil : request.name
+                try await respond(writer, to: call, warnsOfProblems: true, deploying: deployed) {
                     try await create(request, by: call.caller, waitsUntilReady: true, note: note, $0)
                 }
                 bus.announce(app: request.name, "create")

@@ -16,7 +16,7 @@ struct ProcessTests {
     @Test(
         "Exit codes, and the stream of each message",
         arguments: [
-            (["--version"], SctlExit.ok), ([], .ok), (["apps", "create"], .failure), (["version", "--client"], .ok),
+            (["--version"], SctlExit.ok), ([], .ok), (["apps", "create"], .badAppFile), (["version", "--client"], .ok),
             (["apps", "delete"], .failure), (["bogus"], .unknownCommand),
             (["apps", "create", "-f", "/nowhere"], .badAppFile),
             (["-a", "unix:///nowhere/s", "cluster", "nodes"], .unavailable),
