@@ -137,7 +137,7 @@ proxy='^IntegrationTests\.(Proxy[A-Za-z]*|Ending)Tests'
 with_newest='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder|NewestPrograms|Readme)Tests|^StellarDaemonTests\.ProxyConfigurationTests'
 with_newest+='|^StellarComposeTests\.ComposeOracleTests'
 apps='^IntegrationTests\.((App[A-Za-z]*|Address|DatabaseMove|Store|Stranger)FaultTests)'
-clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|ShopTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests|HostNetworkTests|DatabaseTests/noDeploy)'
+clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|ShopTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests|HostNetworkTests|(DeployOutcome|DeployedFiles|EncryptionAtRest|Secrets)Tests|DatabaseTests/noDeploy)'
 services='^IntegrationTests\.(HealingOnNodes|ExampleApp|ContainerSecurity|AccessAttack|CertificateOrder|Tutorial|Port|Rollout|Volume)Tests'
 in_turn=(flock --close "$newest")
 begin 60 "integration tests: proxy" "${in_turn[@]}" "${in_own_network[@]}" "${tests[@]}" --filter "$proxy" "$@" || true
