@@ -42,10 +42,12 @@ struct DeployedFilesTests {
                 try await worker.sctl("exec", "shop.\(service)", "--", "sh", "-ec", script)
             }
             let path = try front.file("shop.yaml", app(image, on: worker.name))
+            // On a busy machine, a debug build takes so long to store megabytes that its node seems unreachable.
+            let size = Soak.either(20_000, long: 900_000)
             let setup = """
-                cd $(dirname \(path)); umask 022; mkdir -p site/empty; head -c 900000 /dev/urandom > site/large
+                cd $(dirname \(path)); umask 022; mkdir -p site/empty; head -c \(size) /dev/urandom > site/large
                 printf '#!/bin/sh\\ntest -s /site/data/web.conf' > site/check; chmod +x site/check
-                head -c 900000 /dev/urandom > web.conf; echo >> web.conf; echo one >> web.conf
+                head -c \(size) /dev/urandom > web.conf; echo >> web.conf; echo one >> web.conf
                 """
             try await ChildProcess.check("sh", ["-ec", setup])
             try await front.sctl("deploy", "-f", path)
