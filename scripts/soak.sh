@@ -16,4 +16,4 @@ rm -rf "$STELLAR_WORDPRESS"
 scripts/wordpress-packages.sh "$STELLAR_WORDPRESS"
 export STELLAR_PROGRAMS=$PWD/bin
 export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
-exec swift test "${lean_build[@]}" --no-parallel --filter "${2:-^SimulationTests\.(Lease|Rollout|Healing)FaultTests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/aSplit)}"
+exec swift test "${lean_build[@]}" --no-parallel --filter "${2:-^SimulationTests\.(Lease|Rollout|Healing)FaultTests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.DeployedFilesTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/aSplit)}"
