@@ -40,7 +40,7 @@ extension ContainerNetwork {
         }
     }
 
-    /// Where the node's network namespace is bound for a container that uses the host network.
+    /// The path at which a host-network container's bind mount of the node's network namespace is created.
     package static func hostNamespacePath(beside namespace: String) -> String {
         "\(FileSystem.parent(of: namespace))/host"
     }

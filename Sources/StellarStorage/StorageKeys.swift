@@ -13,7 +13,7 @@ package struct StorageKeys: Sendable {
     /// The keys, newest first. Empty if the file does not exist.
     package private(set) var all: [[UInt8]] = []
 
-    /// Reads the keys of a database. Those of `stellar.db` are in `stellar.key`, so that `cp stellar.db*` leaves them out.
+    /// Reads a database's key file. For `stellar.db` that is `stellar.key`, a name that `cp stellar.db*` does not copy.
     ///
     /// - Throws: ``StorageError`` with `key` if the file exists but cannot be read or parsed.
     package init(ofDatabase database: String) throws(StorageError) {

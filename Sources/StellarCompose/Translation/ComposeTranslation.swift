@@ -94,7 +94,7 @@ struct ProjectTranslator {
         return app
     }
 
-    /// Where a secret's value comes from; nil if the user sets it with `sctl secrets set`, or if no service uses it.
+    /// The source of a secret's value; nil if the secret is unused, or is set with `sctl secrets set`.
     private mutating func source(ofSecret secret: ComposeValue) -> JSONNode? {
         diagnostics.check(
             secret,

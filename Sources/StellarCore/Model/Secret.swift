@@ -60,7 +60,7 @@ public enum Secret {
     }
 }
 
-/// Where the value of a secret that an app file declares comes from.
+/// The source of a secret's value, as declared in an app file.
 public enum SecretSource: Sendable, Hashable {
     /// The cluster generates a value if the secret has none.
     case generate

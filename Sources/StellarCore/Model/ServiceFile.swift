@@ -1,6 +1,6 @@
 /// A file or a small directory that is deployed with the app. Each container gets a private copy.
 public struct ServiceFile: Sendable, Hashable {
-    /// Where the content comes from.
+    /// The source of the file's content.
     public enum Content: Sendable, Hashable {
         /// A path on the client. `sctl deploy` uploads it and replaces it with a ``digest(_:)``; the daemon refuses it.
         case source(String)

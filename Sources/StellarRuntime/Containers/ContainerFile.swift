@@ -33,8 +33,8 @@ package struct ContainerFile: Sendable, Hashable {
     /// - Parameters:
     ///   - user: The default owner, with the ids that it has in the container.
     ///   - mapping: The container's user namespace, if it has one.
-    ///   - others: The container's other mounts. Those inside a read-only directory get a mount point, which runc could
-    ///     not create there.
+    ///   - others: The container's other mounts. If this copy is read-only, their mount points are created in it,
+    ///     because runc cannot create them later.
     package func write(user: ImageUser, mapping: UserMapping?, others: [StellarCore.Mount] = []) throws(SpecError) {
         var owner = user
         owner.uid = settings.uid ?? user.uid
