@@ -30,22 +30,33 @@ package struct ContainerCgroup: Sendable {
     func setFrozen(_ isFrozen: Bool) async throws {
         let isUnified = access("\(unified)/cgroup.freeze", F_OK) == 0
         let control = isUnified ? "\(unified)/cgroup.freeze" : "\(freezer)/freezer.state"
-        let value = isUnified ? (isFrozen ? "1" : "0") : (isFrozen ? "FROZEN" : "THAWED")
+        let thawed = isUnified ? "0" : "THAWED"
+        let value = isFrozen ? (isUnified ? "1" : "FROZEN") : thawed
+        for _ in 0..<50 {
+            try await Self.write(value, to: control)
+            for _ in 0..<10 {
+                guard let state = ProcFile.read(isUnified ? "\(unified)/cgroup.events" : control) else { return }
+                if state.contains(isUnified ? "frozen \(value)" : value) { return }
+                try await Task.sleep(for: .milliseconds(10))
+            }
+            // In execve(2), a thread waits for its siblings to exit. Version 1 can freeze them first, and then never finishes.
+            if !isUnified { try await Self.write(thawed, to: control) }
+        }
+        throw SpecError(description: "timed out waiting for \(control)")
+    }
+
+    private static func write(_ value: String, to control: String) async throws {
         // systemd can make the daemon's own view of the cgroups read-only.
         try await VolumeFolders.blocking {
             try HostMounts.run {
                 let file = open(control, O_WRONLY | O_CLOEXEC)
                 guard file >= 0 else { throw VolumeFolders.failure("open", control) }
                 defer { close(file) }
-                guard write(file, value, value.utf8.count) >= 0 else { throw VolumeFolders.failure("write", control) }
+                guard Glibc.write(file, value, value.utf8.count) >= 0 else {
+                    throw VolumeFolders.failure("write", control)
+                }
             }
         }
-        for _ in 0..<500 {
-            guard let state = ProcFile.read(isUnified ? "\(unified)/cgroup.events" : control) else { return }
-            if state.contains(isUnified ? "frozen \(value)" : value) { return }
-            try await Task.sleep(for: .milliseconds(10))
-        }
-        throw SpecError(description: "timed out waiting for \(control)")
     }
 
     /// What a container uses.
