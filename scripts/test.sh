@@ -22,9 +22,10 @@ scripts/swift-version.sh
 export STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 
 logs=$(mktemp -d)
+queue=$(mktemp -d)
 # Outside the checkout, which the proxy's unprivileged user may be unable to read.
 newest=$(realpath "$(mktemp -d)")
-trap 'rm -rf "$logs" "$newest"' EXIT
+trap 'rm -rf "$logs" "$queue" "$newest"' EXIT
 stages=0
 skipped=0
 failed=()
@@ -88,7 +89,8 @@ unfinished_tests() {
 }
 # All failures, with the lines that belong to them.
 issues() {
-    events | awk '/^(✘|FAIL|error:)/ {show = 1; print; next} show && /^(↳|  )/ {print; next} {show = 0}' |
+    events | awk '/^(✘|FAIL|error:)/ {left = /Caught error/ ? 20 : 0; show = 1; print; next}
+        /^(◇|✔|➜)/ {left = 0} left-- > 0 || show && /^(↳|  )/ {print; next} {show = 0}' |
         grep -avE '^✘ (Test run with|Suite) ' || true
     unfinished_tests | sed -n '1,40s/^/did not end: /p'
 }
@@ -120,9 +122,8 @@ if ! finish "${download[@]}"; then
     has_newest=false
     [ "${STELLAR_REQUIRE_NEWEST-}" = 1 ] || unset 'failed[-1]'
 fi
-# The integration tests mostly wait, so five runs of them and the other stages run at the same time. The others get what CPU
-# time is left, as hosts and containers must not be late. The hosts look for leftovers of the whole network namespace, so each
-# run gets one.
+# The integration tests mostly wait, so five of them run at a time. The other stages run meanwhile at a low priority, so that
+# they do not delay the daemons and containers under test.
 in_own_network=(unshare --net bash -c 'ip link set lo up && exec "$@"' -)
 beside=(nice -n 19)
 # One test at a time: suites start containerd, Python or thousands of connections, and on two cores five hundred tests at
@@ -132,34 +133,26 @@ beside=(nice -n 19)
 # package, and one that reads it half written finds no tests.
 export NO_COLOR=1
 tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel)
-# Parts that take about equally long. The two runs of the proxy tests are one part: they take turns.
-proxy='^IntegrationTests\.(Proxy[A-Za-z]*|Ending)Tests'
 with_newest='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder|NewestPrograms|Readme)Tests|^StellarDaemonTests\.ProxyConfigurationTests'
 with_newest+='|^StellarComposeTests\.ComposeOracleTests'
-apps='^IntegrationTests\.((App[A-Za-z]*|Address|DatabaseMove|Store|Stranger)FaultTests)'
-clusters='^IntegrationTests\.((Overlay|Join)FaultTests|LabTests|ShopTests|(Secured)?Cluster[A-Za-z]*Tests|CrashTests|HostNetworkTests|(DeployOutcome|DeployedFiles|EncryptionAtRest|Secrets)Tests|DatabaseTests/noDeploy)'
-services='^IntegrationTests\.(HealingOnNodes|ExampleApp|ContainerSecurity|AccessAttack|CertificateOrder|Tutorial|Port|Rollout|Volume)Tests'
+# The run with the newest programs takes turns with the first worker.
 in_turn=(flock --close "$newest")
-begin 60 "integration tests: proxy" "${in_turn[@]}" "${in_own_network[@]}" "${tests[@]}" --filter "$proxy" "$@" || true
-proxy_tests=("$id" "$log" "$limit" "$what")
+integration=()
 if $has_newest; then
     begin 60 "integration tests: proxy and README, with the newest programs" \
         "${in_turn[@]}" env STELLAR_NEWEST="$newest" PATH="$newest/usr/bin:$PATH" \
         "${in_own_network[@]}" "${tests[@]}" --filter "$with_newest" "$@" || true
-    newest_tests=("$id" "$log" "$limit" "$what")
+    integration+=("$id" "$log" "$limit" "$what")
+    # Wait until it has the lock, or it would run alone at the end.
+    while kill -0 "$id" 2> /dev/null && flock --nonblock "$newest" true; do sleep 0.1; done
 else
     skipped=$("${tests[@]}" --list-tests | grep -cE "$with_newest") || true
 fi
-begin 60 "integration tests: services" "${in_own_network[@]}" "${tests[@]}" --filter "$services" "$@" || true
-service_tests=("$id" "$log" "$limit" "$what")
-begin 60 "integration tests: faults of apps" "${in_own_network[@]}" "${tests[@]}" --filter "$apps" "$@" || true
-app_tests=("$id" "$log" "$limit" "$what")
-begin 60 "integration tests: clusters" "${in_own_network[@]}" "${tests[@]}" --filter "$clusters" "$@" || true
-cluster_tests=("$id" "$log" "$limit" "$what")
-begin 60 "integration tests: all others" \
-    "${in_own_network[@]}" "${tests[@]}" --filter '^IntegrationTests\.' \
-    --skip "$proxy" --skip "$apps" --skip "$clusters" --skip "$services" "$@" || true
-other_tests=("$id" "$log" "$limit" "$what")
+for worker in 1 2 3 4 5; do
+    begin 60 "integration tests: worker $worker" "${in_turn[@]}" scripts/test-suites.sh "$queue" "$@" || true
+    integration+=("$id" "$log" "$limit" "$what")
+    in_turn=()
+done
 # A set then has the same order in each run, so that a seed gives the same run (Docs/Testing.md).
 begin 60 "simulations" "${beside[@]}" env SWIFT_DETERMINISTIC_HASHING=1 "${tests[@]}" --filter '^SimulationTests\.' "$@" || true
 simulations=("$id" "$log" "$limit" "$what")
@@ -168,12 +161,7 @@ stage 20 "house rules" "${beside[@]}" scripts/tidy.sh || true
 stage 20 "the embedding example" "${beside[@]}" scripts/test-embedding.sh || true
 stage 30 "types, as the release build checks them" "${beside[@]}" scripts/check-release.sh || true
 stage 20 "documentation" "${beside[@]}" scripts/docs.sh || true
-finish "${proxy_tests[@]}" || true
-if $has_newest; then finish "${newest_tests[@]}" || true; fi
-finish "${service_tests[@]}" || true
-finish "${app_tests[@]}" || true
-finish "${cluster_tests[@]}" || true
-finish "${other_tests[@]}" || true
+for ((i = 0; i < ${#integration[@]}; i += 4)); do finish "${integration[@]:i:4}" || true; done
 # Last, as some measure time: beside all others they would not get the processors in time. Those with other implementations of
 # gossip mostly wait for failures to be detected.
 begin 30 "gossip with other implementations" "${tests[@]}" --filter '^GossipPeerTests\.' "$@" || true

@@ -21,7 +21,8 @@ struct DaemonScenarioTests {
         )
     }
 
-    @Test(arguments: UInt64(1)...128)
+    /// `make sim` runs many more seeds.
+    @Test(arguments: UInt64(1)...64)
     func invariantsHold(seed: UInt64) async throws {
         try await hold(seed)
     }
