@@ -180,6 +180,8 @@ struct TranslationTests {
         ("services: {a: {image: x, volumes: ['d:/d']}}\nvolumes: {d: {external: true}}", "sctl volumes restore"),
         ("services: {a: {image: x, secrets: [key]}}", "is not declared"),
         ("services: {a: {image: x, pid: host}}", "own namespaces"),
+        ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile']}}", "./Caddyfile does not exist"),
+        ("name: \(String(repeating: "n", count: 60))\nservices: {web: {image: x}}", "shorter project name with -p"),
     ])
     func aFileWhoseMeaningWouldChangeIsRefused(text: String, message: String) {
         #expect(

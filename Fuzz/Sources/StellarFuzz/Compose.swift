@@ -22,7 +22,10 @@ private struct FuzzedFiles: ProjectFiles {
     let project = ComposeLoader(workingDirectory: "/p", environment: ["HOME": "/h", "E": ""], files: files).load()
     let hasError = project.diagnostics.contains { $0.severity == .error }
     require(project.root.value != .null || hasError, "an unusable project has an error")
-    for offset in project.diagnostics.compactMap(\.offset) {
+    let translation = ComposeTranslation(project, files: files)
+    let isRefused = translation.diagnostics.contains { $0.severity == .error }
+    require(isRefused || (try? AppSpec(translation.document)) != nil, "a project without errors is a valid app")
+    for offset in translation.diagnostics.compactMap(\.offset) {
         require(!project.sources.position(of: offset).isEmpty, "a diagnostic points into a file")
     }
 }

@@ -1,4 +1,5 @@
 import StellarAPI
+import StellarCompose
 import StellarCore
 import StellarPlatform
 
@@ -48,10 +49,11 @@ struct FileUploads {
     }
 
     private mutating func digest(of source: String) throws(TreeReader.Problem) -> String {
-        let path = Self.normalized(source.isAbsolutePath ? source : "\(directory)/\(source)")
+        let path = LexicalPath.absolute(source, in: directory)
         if let digest = digests[path] { return digest }
         var reader = TreeReader(source: source, roots: [try TreeReader.realPath(directory, shownAs: directory)])
-        if !(reader.roots + [Self.normalized(directory)]).contains(where: { path.isPath(atOrBelow: $0) }) {
+        if !(reader.roots + [LexicalPath.absolute(".", in: directory)]).contains(where: { path.isPath(atOrBelow: $0) })
+        {
             let outside = try TreeReader.realPath(path, shownAs: source)
             reader.roots.append(outside)
             notes.append("uploading \(outside), which is outside the project directory")
@@ -66,15 +68,6 @@ struct FileUploads {
         }
         digests[path] = digest
         return digest
-    }
-
-    /// Removes `.` and `..` from an absolute path, without looking at the file system.
-    private static func normalized(_ path: String) -> String {
-        var parts: [String] = []
-        for part in path.pathParts {
-            if part == ".." { _ = parts.popLast() } else { parts.append(part) }
-        }
-        return "/" + parts.joined(separator: "/")
     }
 }
 
@@ -103,9 +96,8 @@ private struct TreeReader {
     var entryCount = 0
 
     static func realPath(_ path: String, shownAs name: String) throws(Problem) -> String {
-        guard let resolved = realpath(path, nil) else { throw .unreadable(name) }
-        defer { free(resolved) }
-        return String(cString: resolved)
+        guard let resolved = path.realPath else { throw .unreadable(name) }
+        return resolved
     }
 
     /// - Parameter parents: The real paths of the directories that are being read.
@@ -162,6 +154,13 @@ private struct TreeReader {
 }
 
 extension String {
+    /// The path with its symbolic links resolved; nil if that fails, with the reason in `errno`.
+    var realPath: String? {
+        guard let resolved = realpath(self, nil) else { return nil }
+        defer { free(resolved) }
+        return String(cString: resolved)
+    }
+
     fileprivate func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
 }
 

@@ -63,8 +63,8 @@ struct SecretUploads {
         } catch {
             throw Unreadable(description: "cannot read \(quoted(source)): \(error)")
         }
-        let real = Self.realPath(path)
-        guard !real.isPath(below: Self.realPath(directory)) else { return bytes }
+        let real = path.realPath ?? path
+        guard !real.isPath(below: directory.realPath ?? directory) else { return bytes }
         // A project from somebody else could otherwise collect the user's keys through an innocent name.
         guard source.isAbsolutePath || source.pathParts.contains("..") else {
             let advice = "to upload it, name that path instead"
@@ -74,11 +74,5 @@ struct SecretUploads {
         }
         notes.append("uploading \(real) as a secret, which is outside the project directory")
         return bytes
-    }
-
-    private static func realPath(_ path: String) -> String {
-        guard let resolved = realpath(path, nil) else { return path }
-        defer { free(resolved) }
-        return String(cString: resolved)
     }
 }

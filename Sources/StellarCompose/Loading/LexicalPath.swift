@@ -1,14 +1,12 @@
+import StellarCore
+
 /// Operations on paths that do not look at the file system.
-enum LexicalPath {
+package enum LexicalPath {
     /// Resolves `path` against an absolute directory, and removes `.`, `..` and extra slashes.
-    static func absolute(_ path: String, in directory: String) -> String {
-        var components: [Substring] = []
-        for component in (path.hasPrefix("/") ? path : directory + "/" + path).split(separator: "/") {
-            if component == ".." {
-                _ = components.popLast()
-            } else if component != "." {
-                components.append(component)
-            }
+    package static func absolute(_ path: String, in directory: String) -> String {
+        var components: [String] = []
+        for component in (path.isAbsolutePath ? path : directory + "/" + path).pathParts {
+            if component == ".." { _ = components.popLast() } else { components.append(component) }
         }
         return "/" + components.joined(separator: "/")
     }

@@ -150,6 +150,11 @@ struct ProjectTranslator {
             guard let service else { return Diagnostic(.error, error.path, at: offset, error.message) }
             let key = service.entries.last { entry in offset.map(entry.contains(offset:)) ?? false }
             let field = error.path.drop { $0 != "." }
+            if error.message.hasPrefix("the container id") {
+                let message =
+                    "with the project's name, this name is too long; choose a shorter project name with -p NAME"
+                return Diagnostic(.error, service.path, at: offset, message)
+            }
             return Diagnostic(.error, key?.path ?? service.path + field, at: offset, error.message)
         }
     }

@@ -155,7 +155,8 @@ struct Diagnostics {
                 )
             } else if let nearest, nearest.hasPrefix("x-") {
                 warn(entry, "is ignored; did you mean \(quoted(nearest))?")
-            } else {
+            } else if !mapping.path.isEmpty {
+                // At the top level, extensions usually hold the anchors that the services use.
                 ignore(entry)
             }
         }

@@ -156,6 +156,9 @@ extension ServiceTranslator {
         let target = mount["target"]?.text ?? ""
         let remedy = "use a named volume, and load existing data with sctl volumes restore"
         switch kind {
+        case nil where mount.isMissingDirectory(source):
+            diagnostics.warn(mount, "\(source) does not exist, so the container sees an empty directory")
+            return tmpfs(at: target, options: ["ro"], from: mount)
         case nil: return diagnostics.refuse(mount, "\(source) does not exist; create it, or remove the mount")
         case .other: return diagnostics.refuse(mount, "\(source) is not a regular file or a directory")
         case .directory where !mount.isReadOnly:
@@ -235,12 +238,15 @@ extension ComposeValue {
         self["volumes"]?.items.contains { $0["source"]?.text == source } == true
     }
 
-    /// Whether a missing `source` of this bind mount should be created as a directory. Docker creates one for every mount in
-    /// the short syntax, but that hides a mistake if the mount is read-only, or if the name is that of a file.
-    fileprivate func createsDirectory(_ source: String) -> Bool {
-        let isFileName = source.firstMatch(of: /[^.\/]\.[A-Za-z][A-Za-z0-9]{1,9}$/) != nil
-        return self["bind"]?["create_host_path"]?.flag == true && !isReadOnly && !isFileName
+    /// Whether a missing `source` of this bind mount stands for a directory. Docker creates one for every mount in the short
+    /// syntax, but that hides a mistake if the name is that of a file.
+    fileprivate func isMissingDirectory(_ source: String) -> Bool {
+        let isFileName = source.firstMatch(of: /([^.\/]\.[A-Za-z][A-Za-z0-9]{1,9}|[A-Z][a-z]+file)$/) != nil
+        return self["bind"]?["create_host_path"]?.flag == true && !isFileName
     }
+
+    /// Whether a missing `source` of this bind mount is a place for the service's data.
+    fileprivate func createsDirectory(_ source: String) -> Bool { isMissingDirectory(source) && !isReadOnly }
 
     /// File permissions in octal. YAML reads `0440` and `0o440` as octal, and `288` as decimal.
     fileprivate var fileMode: String {

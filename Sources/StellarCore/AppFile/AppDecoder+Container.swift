@@ -67,7 +67,7 @@ extension AppDecoder {
         for (text, place) in limitedStrings(fields, "extra_hosts", of: "strings such as \"db=10.0.0.5\"") {
             let name = text.prefix { $0 != "=" && $0 != ":" }
             let address = String(text.dropFirst(name.utf8.count + 1))
-            if Name.isHostName(String(name)), Self.isAddress(address) {
+            if Name.isHostName(String(name)), address == HostEntry.hostGateway || Self.isAddress(address) {
                 entries.append(HostEntry(name: String(name), address: address))
             } else {
                 let message = "\(quoted(text)) is not a host name and an IP address such as \"db=10.0.0.5\""

@@ -381,7 +381,7 @@ extension ServiceField {
         ServiceField(
             "extra_hosts",
             \.extraHosts,
-            summary: "Additional entries of /etc/hosts, as NAME=ADDRESS.",
+            summary: "Additional entries of /etc/hosts, as NAME=ADDRESS or NAME=host-gateway.",
             format: FieldFormat(
                 schema: .strings,
                 decode: { $0.extraHosts($1.fields) },

@@ -22,8 +22,11 @@ public enum NetworkMode: Sendable, Hashable {
 public struct HostEntry: Sendable, Hashable {
     /// The host name.
     public var name: String
-    /// The address, IPv4 or IPv6, as text.
+    /// An IPv4 or IPv6 address as text, or ``hostGateway``.
     public var address: String
+
+    /// Stands for the address at which a container reaches its own node, as in Docker.
+    public static let hostGateway = "host-gateway"
 
     /// Creates an entry.
     public init(name: String, address: String) {

@@ -36,16 +36,15 @@ struct HostFiles: FilesPort {
     func prepare(_ slot: Slot, address: IPv4Address?) async throws -> SlotFiles {
         let files = files(slot.id)
         let (directory, shared) = ("\(containers)/\(slot.id)", "\(dataDirectory)/resolv.conf")
-        let hosts = Self.hosts(slot, address: address)
         try await NIOThreadPool.singleton.runIfActive {
             try Disk.makeDirectory(directory)
             EndedLogs(directory: ended).restore(slot.id.description, to: directory)
-            try Disk.replace(files.hosts, with: hosts)
+            let resolvConf = ProcFile.read(shared) ?? ""
+            // The nameserver listens on the bridge's address.
+            let gateway = resolvConf.firstMatch(of: /nameserver (\S+)/).flatMap { IPv4Address(String($0.1)) }
+            try Disk.replace(files.hosts, with: Self.hosts(slot, address: address, gateway: gateway))
             try Disk.replace(files.hostname, with: "\(slot.service.hostname ?? slot.id.description)\n")
-            try Disk.replace(
-                files.resolvConf,
-                with: Self.resolvConf(ProcFile.read(shared) ?? "", for: slot.service, at: address)
-            )
+            try Disk.replace(files.resolvConf, with: Self.resolvConf(resolvConf, for: slot.service, at: address))
         }
         return files
     }
@@ -121,13 +120,16 @@ struct HostFiles: FilesPort {
     /// The container's own names lead to its address, as other containers see it.
     ///
     /// For a replica, these include its service's names, so that a health check that uses them tests this replica.
-    static func hosts(_ slot: Slot, address: IPv4Address?) -> String {
+    static func hosts(_ slot: Slot, address: IPv4Address?, gateway: IPv4Address?) -> String {
         let names = [slot.service.hostname, slot.id.description].compactMap(\.self).joined(separator: " ")
-        let extra = slot.service.extraHosts.map { "\($0.address) \($0.name)\n" }.joined()
+        let loopback = IPv4Address(127, 0, 0, 1)
+        let extra = slot.service.extraHosts.map { entry in
+            "\(entry.address == HostEntry.hostGateway ? "\(gateway ?? loopback)" : entry.address) \(entry.name)\n"
+        }.joined()
         let isReplica = !slot.id.isTemporary && !slot.service.extraHosts.contains { $0.name == slot.id.service }
         let aliases = isReplica ? " \(slot.id.service) \(slot.id.serviceDNSName)" : ""
         // On the host network, no interface has the container's address.
-        let own = (slot.service.networkMode == .host ? nil : address) ?? IPv4Address(127, 0, 0, 1)
+        let own = (slot.service.networkMode == .host ? nil : address) ?? loopback
         let overridden = Set(slot.service.extraHosts.map { $0.name.lowercased() })
         let otherNames = slot.service.aliases.filter { !slot.id.isTemporary && !overridden.contains($0.lowercased()) }
         return """
