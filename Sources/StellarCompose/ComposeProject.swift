@@ -27,6 +27,8 @@ package struct Diagnostic: Error, Sendable, Hashable {
         case error
         /// The project behaves differently than under Docker, and the user may need to act.
         case warning
+        /// Says how something was translated.
+        case note
         /// A key has no effect in a cluster, and needs no action. The message is just the key's name.
         case ignored
     }

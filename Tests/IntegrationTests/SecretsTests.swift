@@ -12,7 +12,7 @@ struct SecretsTests {
         return """
             {"name": "shop", "secrets": {"made": {"generate": true}, "key": {"file": "./key.pem"}}, "services": [
                 {"name": "web", \(common), "secrets": ["pw"], "update": {"min_healthy_time": "0s"},
-                 "process": {"args": ["sh", "-c", "case $PW in bad*) exit 1;; esac; exec sleep 600"],
+                 "process": {"args": ["sh", "-c", "case $PW in bad*) echo cannot use $PW; exit 1;; esac; exec sleep 600"],
                     "env": ["PW=secret://pw", "URL=pg://me:secret://pw@db", "OLD=pg://me:plain@db"]},
                  "pre_start": [{"command": ["sh", "-c", "test $STEP = $(cat /run/secrets/pw)"], "env": ["STEP=secret://pw"]}],
                  "health_check": {"command": ["sh", "-c", "test $PW = $(cat /run/secrets/pw)"], "interval": "1s"}},
@@ -61,7 +61,7 @@ struct SecretsTests {
             let other = try await shell("other", "cut -d' ' -f22 /proc/1/stat")
             #expect(try await set(Self.values[1]).status == 0)
             let failed = try await set(Self.values[2])
-            #expect(failed.status != 0)
+            #expect(failed.status != 0 && failed.errors.contains("cannot use (secret)"), "\(failed)")
             try await front.sctl("deploy", "-f", file)
             #expect(try await firstProcessHas("PW=\(Self.values[1])"))
             #expect(try await shell("other", "cut -d' ' -f22 /proc/1/stat") == other)
@@ -103,6 +103,7 @@ struct SecretsTests {
             try await home.sctl("secrets", "generate", "late.pw")
             #expect(try await home.sctl("exec", "late", "--", "cat", "/run/secrets/pw").count == 32)
 
+            #expect(try await home.run("rollback", "shop").errors.contains("secret pw returns to its earlier value"))
             for app in ["shop", "late"] { try await home.sctl("rm", app) }
             #expect(try FileManager.default.contentsOfDirectory(atPath: "\(home.stateDirectory)/secrets") == [])
         }

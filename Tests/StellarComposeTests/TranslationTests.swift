@@ -132,6 +132,23 @@ struct TranslationTests {
         #expect(translate(text, files: files).messages(.error).first?.contains("seems to hold") == true)
     }
 
+    @Test(arguments: ["./app.db:/srv/app.db", "./pg:/srv/pg", "./html:/data/db"])
+    func dataIsNotShippedAsAFile(mount: String) {
+        let files = ["app.db": "rows", "pg/PG_VERSION": "15", "html/index.html": ""]
+        let result = translate("services: {web: {image: x, volumes: ['\(mount)']}}", files: files)
+        #expect(result.messages(.error).first?.contains("seems to hold") == true)
+    }
+
+    @Test(arguments: [
+        ("services: {a: {image: x, volumes: ['./a.json:/a']}}", "is lost on the next update"),
+        ("services: {a: {image: x, volumes: ['v:/v']}}\nvolumes: {v: {name: shared}}", "cannot share it"),
+        ("services: {a: {image: x, volumes: ['dta:/v']}}\nvolumes: {data: }", "check its spelling"),
+    ])
+    func aMountThatBehavesDifferentlyIsAWarning(text: String, message: String) {
+        let warnings = translate(text, files: ["a.json": "{}"]).messages(.warning)
+        #expect(warnings.count == 1 && warnings[0].contains(message), "\(warnings)")
+    }
+
     @Test func allProblemsAreReportedAtOnceWithTheirPositions() {
         let result = translate(
             """

@@ -51,8 +51,9 @@ struct ClusterAccessGrant: Verb {
             )
         }
         console.writeOut(LoginFile.text(response))
+        let scope = apps.isEmpty ? "in the cluster" : "for the apps \(apps.joined(separator: ", "))"
         console.note(
-            "Anyone with this file has the role \(role.rawValue) in the cluster. Keep it secret. To use it: sctl login FILE"
+            "Anyone with this file has the role \(role.rawValue) \(scope). Keep it secret. To use it: sctl login FILE"
         )
     }
 }

@@ -94,6 +94,7 @@ struct AppInput: ParsableArguments {
         for warning in messages[.warning] ?? [] {
             console.note("warning: \(project.sources.describe(warning))".singleLine)
         }
+        for note in messages[.note] ?? [] { console.note(note.message.singleLine) }
         if let ignored = messages[.ignored] {
             console.note(
                 "Ignored, no action needed: \(Set(ignored.map(\.message)).sorted().joined(separator: ", "))".singleLine
@@ -125,12 +126,28 @@ struct AppDocument {
         let files = FileUploads(resolving: &resolved.root, in: directory)
         let secrets = SecretUploads(resolving: &resolved.root, in: directory, variables: environment)
         var request = ApplicationCreateRequest(try resolved.validated())
-        let errors = (files.errors + secrets.errors).map { Diagnostic(.error, $0.path, at: $0.offset, $0.message) }
-        guard errors.isEmpty else { throw Failure(errors.map(sources.describe), status: .badAppFile) }
+        let errors = describe(files.errors + secrets.errors)
+        guard errors.isEmpty else { throw Failure(errors, status: .badAppFile) }
         for note in files.notes + secrets.notes { console.note(note.singleLine) }
         request.files = files.uploads
         request.secrets = secrets.uploads
         return request
+    }
+
+    /// Checks the files and secrets that a deploy would upload. A missing secret is only a warning, because it often exists
+    /// only where the deploy runs.
+    func checkUploads(console: Console) throws {
+        var root = root
+        let errors = describe(FileUploads(resolving: &root, in: directory).errors)
+        guard errors.isEmpty else { throw Failure(errors, status: .badAppFile) }
+        for problem in describe(SecretUploads(resolving: &root, in: directory, variables: environment).errors) {
+            console.note("warning: \(problem)".singleLine)
+        }
+    }
+
+    /// The messages have no field path, because a compose file does not have the app file's fields.
+    private func describe(_ problems: [FileUploads.Problem]) -> [String] {
+        problems.map { sources.describe(Diagnostic(.error, "", at: $0.offset, $0.message)) }
     }
 
     func validated() throws -> AppSpec {

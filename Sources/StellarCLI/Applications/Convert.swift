@@ -22,6 +22,7 @@ struct Convert: Verb {
     func run() async throws {
         for document in try await input.documents(console: console, volumes: { _ in [] }) {
             let app = try JSONReader.read(Array(document.validated().text.utf8), maximumSize: .max)
+            try document.checkUploads(console: console)
             console.writeOut(globals.output == .json ? app.text(indented: true) : YAML.text(app))
         }
     }

@@ -7,8 +7,6 @@ import StellarPlatform
 struct FileUploads {
     struct Problem: Error {
         var offset: Int
-        /// The path of the field in the document.
-        var path: String
         var message: String
     }
 
@@ -26,14 +24,12 @@ struct FileUploads {
     /// - Parameter directory: The absolute path of the project directory.
     init(resolving document: inout JSONNode, in directory: String) {
         self.directory = directory
-        document.updateElements(of: "services") { serviceIndex, service in
-            service.updateElements(of: "files") { index, file in
-                resolve(&file, path: "services[\(serviceIndex)].files[\(index)]")
-            }
+        document.updateElements(of: "services") { service in
+            service.updateElements(of: "files") { resolve(&$0) }
         }
     }
 
-    private mutating func resolve(_ file: inout JSONNode, path: String) {
+    private mutating func resolve(_ file: inout JSONNode) {
         guard case .object(var members)? = ServiceFile.longForm(of: file)?.value,
             !members.contains(where: { ["content", "digest"].contains($0.name.lowercased()) }),
             let index = members.firstIndex(where: { $0.name.lowercased() == "source" }),
@@ -44,7 +40,7 @@ struct FileUploads {
             members[index].name = "digest"
             file.value = .object(members)
         } catch {
-            errors.append(Problem(offset: members[index].node.offset, path: path, message: error.message))
+            errors.append(Problem(offset: members[index].node.offset, message: error.message))
         }
     }
 
@@ -166,12 +162,12 @@ extension String {
 
 extension JSONNode {
     /// Changes each element of the list `name`, if this is an object that has such a list.
-    fileprivate mutating func updateElements(of name: String, _ update: (Int, inout JSONNode) -> Void) {
+    fileprivate mutating func updateElements(of name: String, _ update: (inout JSONNode) -> Void) {
         guard case .object(var members) = value,
             let member = members.firstIndex(where: { $0.name.lowercased() == name }),
             case .array(var elements) = members[member].node.value
         else { return }
-        for index in elements.indices { update(index, &elements[index]) }
+        for index in elements.indices { update(&elements[index]) }
         members[member].node.value = .array(elements)
         value = .object(members)
     }

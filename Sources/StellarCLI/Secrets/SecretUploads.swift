@@ -38,8 +38,7 @@ struct SecretUploads {
         do {
             uploads[secret.name] = Data(kind == "file" ? try content(ofFile: source) : try value(ofVariable: source))
         } catch {
-            let path = "secrets.\(secret.name).\(kind)"
-            errors.append(.init(offset: members[0].node.offset, path: path, message: error.description))
+            errors.append(.init(offset: members[0].node.offset, message: "secret \(secret.name): \(error.description)"))
         }
         return true
     }

@@ -9,9 +9,12 @@ struct ModelResolver {
 
     func resolve(_ model: JSONNode) -> JSONNode {
         var isActive: [String: Bool] = [:]
+        var unknown = profiles.subtracting(["*"])
         for member in Normalizer.serviceSections.flatMap({ model[key: $0]?.objectMembers ?? [] }) {
             isActive[member.name] = isActive[member.name] == true || isEnabled(member.node)
+            unknown.subtract(member.node[key: "profiles"]?.arrayElements?.compactMap(\.scalarText) ?? [])
         }
+        for name in unknown.sorted() { context.warn("no service has the profile \(quoted(name))", at: nil) }
         return Located(model, path: "").mapMembers { section, entries in
             if section == "configs" { return entries.mapMembers { config($1) } }
             guard Normalizer.serviceSections.contains(section) else { return entries.node }

@@ -155,6 +155,9 @@ struct ProjectTranslator {
                     "with the project's name, this name is too long; choose a shorter project name with -p NAME"
                 return Diagnostic(.error, service.path, at: offset, message)
             }
+            if let key, key.key == "x-stellar" {
+                return Diagnostic(.error, key.path + field, at: offset, error.message)
+            }
             return Diagnostic(.error, key?.path ?? service.path + field, at: offset, error.message)
         }
     }

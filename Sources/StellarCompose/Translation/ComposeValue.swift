@@ -134,6 +134,8 @@ struct Diagnostics {
         all.append(Diagnostic(.warning, value.path, at: value.offset, message))
     }
 
+    mutating func note(_ message: String) { all.append(Diagnostic(.note, "", at: nil, message)) }
+
     /// Records that a key has no effect. `name` is what the summary calls it, if not its key.
     mutating func ignore(_ value: ComposeValue, as name: String? = nil) {
         all.append(Diagnostic(.ignored, value.path, at: value.offset, name ?? value.key))

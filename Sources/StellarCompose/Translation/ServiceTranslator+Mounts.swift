@@ -59,10 +59,18 @@ extension ServiceTranslator {
         if let declaration {
             diagnostics.check(
                 declaration,
-                reads: ["driver", "driver_opts", "external", "x-stellar"],
-                ignores: ["name", "labels"]
+                reads: ["driver", "driver_opts", "external", "name", "x-stellar"],
+                ignores: ["labels"]
             )
+            if let name = declaration["name"], declaration["external"] == nil {
+                diagnostics.warn(
+                    name,
+                    "has no effect: the volume belongs to this app, and other projects cannot share it"
+                )
+            }
             if let native = declaration["x-stellar"] { diagnostics.check(native, reads: ["scope"]) }
+        } else if let declared = project.root["volumes"]?.entries, !declared.contains(where: { $0.key == source }) {
+            diagnostics.warn(mount, "\(quoted(source)) is not in the top-level \"volumes\"; check its spelling")
         }
         let options = declaration?["driver_opts"]
         let network = "is not supported; mount the storage on the node, and use its path as a bind mount"
@@ -151,6 +159,7 @@ extension ServiceTranslator {
                     "\(source) and \(other) would be separate volumes, although one contains the other; use named volumes"
                 )
             }
+            if project.volumeSources[name] == nil { diagnostics.note("\(source) is stored in the volume \(name)") }
             return addVolume(name, for: source, as: mount, scope: nil)
         }
         let target = mount["target"]?.text ?? ""
@@ -161,23 +170,33 @@ extension ServiceTranslator {
             return tmpfs(at: target, options: ["ro"], from: mount)
         case nil: return diagnostics.refuse(mount, "\(source) does not exist; create it, or remove the mount")
         case .other: return diagnostics.refuse(mount, "\(source) is not a regular file or a directory")
-        case .directory where !mount.isReadOnly:
-            project.shipsDirectories = true
-            guard !target.hasPrefix("/var/lib/"), target != "/data" else {
+        case .directory, .file, .emptyDirectory: break
+        }
+        if kind == .directory { project.shipsDirectories = true }
+        if !mount.isReadOnly {
+            guard !holdsData(source, isFile: kind == .file, mountedAt: target) else {
+                let advice = kind == .file ? "put its directory on a named volume" : remedy
                 return diagnostics.refuse(
                     mount,
-                    "\(source) is not empty, and seems to hold the service's data. If so, \(remedy). If not, add :ro"
+                    "\(source) seems to hold the service's data, which an update would reset. If so, \(advice). If not, add :ro"
                 )
             }
             diagnostics.warn(
                 mount,
-                "the container gets a copy of \(source), and its changes are lost on the next update. If that is fine, add :ro; otherwise \(remedy)"
+                "the container gets a copy of \(source), and anything it writes there is lost on the next update. If it only reads it, add :ro"
             )
-        case .directory: project.shipsDirectories = true
-        case .file where !mount.isReadOnly: diagnostics.ignore(mount, as: "writes to mounted files")
-        case .file, .emptyDirectory: break
         }
         ship(mount.with(["source": mount.with(source)]), as: mount)
+    }
+
+    /// Whether a path in the project looks like a database or another place that the service writes its data to.
+    private func holdsData(_ source: String, isFile: Bool, mountedAt target: String) -> Bool {
+        guard !isFile else { return target.contains(/(\.(db|sqlite3?|rdb|aof)|\/acme\.json)$/) }
+        let path = LexicalPath.absolute(source, in: project.directory)
+        // PostgreSQL, MySQL, MongoDB and Redis.
+        let markers = ["PG_VERSION", "ibdata1", "WiredTiger", "dump.rdb"]
+        return target.contains(/^\/(var\/lib\/|bitnami\/|data$|data\/db$)/)
+            || markers.contains { project.files.kind(of: "\(path)/\($0)") != nil }
     }
 
     private mutating func ship(_ file: JSONNode, as mount: ComposeValue) {

@@ -109,8 +109,9 @@ extension ServiceTranslator {
     mutating func proxyPorts(_ value: ComposeValue) {
         for port in value.items {
             if port.isWebEndpoint {
-                let hasScheme = port.text.isEmpty || port.text.hasSuffix("/http") || port.text.hasSuffix("/https")
-                output.append(hasScheme ? port.node : port.with(port.text + "/https"), to: "endpoints")
+                // The decoder's error for a malformed endpoint should quote what the user wrote.
+                let lacksScheme = port.text.contains(/^[^:]+:\d+$/)
+                output.append(lacksScheme ? port.with(port.text + "/https") : port.node, to: "endpoints")
             } else {
                 let isOnHost = port.text.hasSuffix("@host")
                 publish(String(port.text.dropLast(isOnHost ? 5 : 0)), isOnHost: isOnHost, at: port)
@@ -140,8 +141,7 @@ extension ServiceTranslator {
 extension ComposeValue {
     /// Whether an item of `x-ports` is for the proxy.
     fileprivate var isWebEndpoint: Bool {
-        let parts = text.split(separator: ":")
-        return isMapping || text.hasSuffix("/http") || text.hasSuffix("/https")
-            || parts.count == 2 && parts[0].contains(where: \.isLetter)
+        isMapping || text.hasSuffix("/http") || text.hasSuffix("/https")
+            || !text.hasPrefix("[") && text.prefix { $0 != ":" && $0 != "/" }.contains(where: \.isLetter)
     }
 }

@@ -94,7 +94,7 @@ extension AppDecoder {
             }
             let keys = env.map { String($0.prefix { $0 != "=" }) }
             if let name = (command + keys).flatMap(Secret.references).first {
-                let message = "secret://\(name) works only in the value of an environment variable; put it into \"env\""
+                let message = "secret://\(name) works only in the value of an environment variable"
                 reader.report(fields.path(field), at: fields.offset(field), message)
             }
         }

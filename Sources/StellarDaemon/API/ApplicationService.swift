@@ -116,7 +116,12 @@ struct ApplicationService: Sendable {
                 (request: ApplicationRollbackRequest, writer, call) in
                 try await respond(writer, to: call, deploying: request.name) {
                     let command = try await apps.commands.rollbackCommand(for: request.name, to: request.version)
-                    if let app = command.spec(given: nil) { try check(app, by: call.caller) }
+                    if let app = command.spec(given: nil) {
+                        try check(app, by: call.caller)
+                        for warning in secretWarnings(restoring: app) {
+                            try await writer.send(.with { $0.message = warning })
+                        }
+                    }
                     try await apps.commands.run(command, allowsEmptyVolumes: request.allowEmptyVolumes, $0)
                 }
             },
@@ -178,6 +183,14 @@ struct ApplicationService: Sendable {
         )
         guard let deployed = apps.context.cache.current.apps[app.name] else { return }
         for text in deployed.imageVolumeNotes + deployed.bindMountNotes { try await note(text) }
+    }
+
+    /// Names the secrets that a rollback changes. A database that has the newer password would refuse the older one.
+    private func secretWarnings(restoring app: App) -> [String] {
+        let current = apps.context.cache.current.apps[app.name]?.app.secretVersions ?? [:]
+        return app.secretVersions.filter { current[$0.key] ?? $0.value != $0.value }.keys.sorted().map { name in
+            "warning: secret \(name) returns to its earlier value; to change it again: sctl secrets set \(app.name).\(name)"
+        }
     }
 
     /// Checks that the caller may deploy this app. The orchestrator checks the app that it replaces.

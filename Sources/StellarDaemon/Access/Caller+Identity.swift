@@ -35,7 +35,7 @@ extension Caller {
         guard targets.isEmpty || !targets.allSatisfy(covers) else { return }
         throw AccessError(
             .permissionDenied,
-            "\(identity) is limited to the apps \(identity.apps.joined(separator: ", ")); this command must name one of these apps"
+            "the login \(identity.name) is limited to the apps \(identity.apps.joined(separator: ", ")); this command must name one of these apps"
         )
     }
 }

@@ -12,6 +12,8 @@ import StellarSystem
 /// hosts, hostname and resolv.conf. New containers get a copy of the directory's `resolv.conf`.
 struct HostFiles: FilesPort {
     var dataDirectory: String
+    /// Has the secrets that are masked in quoted output.
+    var store: (any StorePort)?
 
     private var containers: String { "\(dataDirectory)/containers" }
 
@@ -114,7 +116,8 @@ struct HostFiles: FilesPort {
             var reader = LogReader(path)
             return reader.last(count) { $0.time == 0 || $0.time >= start }
         }
-        return LogRecord.lines(of: records ?? []).suffix(count)
+        let lines = Array(LogRecord.lines(of: records ?? []).suffix(count))
+        return store?.maskingSecrets(of: id.app, in: lines) ?? lines
     }
 
     /// The container's own names lead to its address, as other containers see it.

@@ -18,6 +18,8 @@ struct HostProbes: ProbePort {
 
     var runtime: ContainerRuntime
     var freezer: ContainerFreezer?
+    /// Has the secrets that are masked in a check's output.
+    var store: (any StorePort)?
 
     func check(ofImage reference: String) async throws -> HealthCheck? {
         try await runtime.imageConfiguration(reference).healthCheck
@@ -43,7 +45,8 @@ struct HostProbes: ProbePort {
         case (.none, _), (_, nil): finding = .unknown
         }
         guard case .unhealthy(let words) = finding else { return finding }
-        let line = words.split(whereSeparator: \.isNewline).joined(separator: " / ")
+        let lines = words.split(whereSeparator: \.isNewline).map(String.init)
+        let line = (store?.maskingSecrets(of: id.app, in: lines) ?? lines).joined(separator: " / ")
         return .unhealthy(line.utf8.count <= Self.shownBytes ? line : "…" + line.suffix(Self.shownBytes))
     }
 

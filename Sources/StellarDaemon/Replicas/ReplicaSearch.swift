@@ -18,7 +18,11 @@ struct ReplicaSearch: Sendable {
         guard !names.isEmpty else { throw ClusterError(.invalidArgument, "there is no name of an app") }
         return try names.map { name in
             guard let selection = Selection(name) else {
-                throw ClusterError(.invalidArgument, "\"\(name)\" is no app, app.service or app.service.replica")
+                let advice = "names are in lower case, with dashes instead of _, as sctl ps shows them"
+                throw ClusterError(
+                    .invalidArgument,
+                    "\(quoted(name)) is not APP, APP.SERVICE or APP.SERVICE.REPLICA; \(advice)"
+                )
             }
             return selection
         }

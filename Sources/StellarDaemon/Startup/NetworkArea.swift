@@ -26,7 +26,7 @@ struct NetworkArea: Sendable {
     static func make(_ context: DaemonContext, _ disk: StoreArea, gossip: NodeGossip) async throws -> NetworkArea {
         let network = try network(context)
         let nameserver = try nameserver(disk, context)
-        let files = HostFiles(dataDirectory: context.configuration.dataDirectory)
+        let files = HostFiles(dataDirectory: context.configuration.dataDirectory, store: disk.store)
         let nodeNetwork = NodeNetwork(
             try settings(context.configuration),
             store: disk.store,

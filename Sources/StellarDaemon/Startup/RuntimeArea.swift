@@ -88,7 +88,7 @@ struct RuntimeArea: Sendable {
             network: HostNetwork(network: network.network, nodeNetwork: network.nodeNetwork, services: services),
             files: network.files,
             processes: HostProcesses(namespace: configuration.namespace),
-            probes: HostProbes(runtime: port.runtime, freezer: freezer),
+            probes: HostProbes(runtime: port.runtime, freezer: freezer, store: port.store),
             puller: ImagePuller(runtime: port),
             sandbox: guards
         )

@@ -100,6 +100,7 @@ package struct CommandRunner: Sendable {
         let command = try SecretCommands(context: context).preview(command, uploading: secrets)
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
+            try await checks.checkConflicts(of: spec)
         }
         let known = current?.images ?? [:]
         // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.

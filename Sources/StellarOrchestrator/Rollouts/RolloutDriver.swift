@@ -239,7 +239,7 @@ struct RolloutDriver {
         switch planner.verdict(desired) {
         case .advance(let next, let finished):
             for service in rollout.stages.keys.sorted() where next.rollout?.stages[service] == nil {
-                if stageMessages[service] != nil { report(.stopped, of: service, in: desired, "done waiting") }
+                if stageMessages[service] != nil { report(.starting, of: service, in: desired, "") }
             }
             for run in finished {
                 let message = "\(desired.describeStep(of: run.replica.service)) succeeded"

@@ -185,9 +185,16 @@ struct Scheduler {
         }
         for (nodes, ports) in portsByNodes {
             guard let conflict = await context.environment.firstConflict(with: ports, on: nodes) else { continue }
+            // The conflict checks have ruled out other apps' endpoints, so a running proxy serves this app.
+            let isOwnProxy =
+                conflict.process.hasPrefix("caddy") && previous?.app.services.contains { !$0.endpoints.isEmpty } == true
+            let advice =
+                isOwnProxy
+                ? "if that is Stellar's proxy, first deploy without the app's endpoints (x-ports), and then publish the port"
+                : "stop it, or publish another port"
             throw AppError(
                 .failedPrecondition,
-                "port \(conflict.port) of node \(conflict.node) is taken by \(conflict.process); stop it, or publish another port"
+                "port \(conflict.port) of node \(conflict.node) is taken by \(conflict.process); \(advice)"
             )
         }
     }

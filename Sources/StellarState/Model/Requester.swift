@@ -55,7 +55,10 @@ package struct Requester: Sendable {
     package func checkAccess(to app: App) throws(Cause) {
         guard !isAdmin else { return }
         guard identity.covers(app: app.name) else {
-            throw Cause(.permissionDenied, "\(identity) is limited to the apps \(apps.joined(separator: ", "))")
+            throw Cause(
+                .permissionDenied,
+                "the login \(identity.name) is limited to the apps \(apps.joined(separator: ", "))"
+            )
         }
         let privileges = app.services.flatMap { service in
             policy.privileges(of: service).map { "\(app.name).\(service.name): \($0)" }

@@ -58,7 +58,7 @@ import Testing
     ])
     func badSourcesAreErrors(source: String, script: String, message: String) async throws {
         let (result, _) = try await uploads(of: [source], after: script)
-        #expect(result.uploads.isEmpty && result.errors.map(\.path) == ["services[0].files[0]"])
+        #expect(result.uploads.isEmpty && result.errors.count == 1)
         #expect(result.errors.first?.message.contains(message) == true, "\(result.errors)")
     }
 

@@ -26,7 +26,7 @@ import Testing
             let secrets = SecretUploads(resolving: &document, in: directory, variables: ["B": "b"])
             #expect(secrets.uploads.keys.sorted() == ["a", "b", "f"])
             #expect(secrets.uploads["a"]?.elementsEqual("key".utf8) == true)
-            #expect(secrets.errors.map(\.path) == ["secrets.d.file", "secrets.e.environment"])
+            #expect(secrets.errors.map { $0.message.prefix(9) } == ["secret d:", "secret e:"])
             #expect(secrets.notes.count == 1 && secrets.notes[0].contains("outside the project directory"))
             #expect(
                 document.text(indented: false).filter { !$0.isWhitespace } == #"{"secrets":{"c":{"generate":true}}}"#
