@@ -84,6 +84,7 @@ let package = Package(
         .library(name: "StellarLogs", targets: ["StellarLogs"]),
         .library(name: "StellarYAML", targets: ["StellarYAML"]),
         .library(name: "StellarCompose", targets: ["StellarCompose"]),
+        .library(name: "StellarCLI", targets: ["StellarCLI"]),
     ],
     dependencies: dependencies,
     targets: [
@@ -163,7 +164,8 @@ let package = Package(
         library(
             "StellarAPI",
             [
-                "CStellarVersion", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf", logging,
+                "CStellarVersion", "CZlib", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
+                logging,
                 protobuf,
             ] + nio
         ),
@@ -185,6 +187,7 @@ let package = Package(
         system("CSeccomp", "libseccomp", apt: "libseccomp-dev"),
         system("CSQLite", "sqlite3", apt: "libsqlite3-dev"),
         system("CYAML", "yaml-0.1", apt: "libyaml-dev"),
+        system("CZlib", "zlib", apt: "zlib1g-dev"),
         .target(name: "CCurl", cSettings: [.define("_GNU_SOURCE")]),
         .target(name: "CStellarLinux", cSettings: [.define("_GNU_SOURCE")]),
         .target(name: "CStellarVersion", cSettings: [.define("STELLAR_COMMIT", to: "\"\(commit)\"")]),

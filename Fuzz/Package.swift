@@ -17,6 +17,7 @@ let package = Package(
             name: "StellarFuzz",
             dependencies: [
                 "CFuzzer",
+                .product(name: "StellarCLI", package: "stellar"),
                 .product(name: "StellarClient", package: "stellar"),
                 .product(name: "StellarCompose", package: "stellar"),
                 .product(name: "StellarCore", package: "stellar"),

@@ -10,15 +10,15 @@ cd "$(dirname "$0")/.."
 
 # First the packages that the Swift toolchain needs to start and to link, then the C libraries.
 build="binutils ca-certificates git libc6-dev libncurses6 libstdc++-12-dev libuuid1 libxml2 zlib1g
-    libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config"
+    libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
 # Programs that unit tests start without checking that they are installed.
 unit="curl iproute2 openssl procps python3 rsync tzdata zstd"
 run="ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 procps rsync runc tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry nftables redis-server redis-tools"
-test="$demo chromium e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn ldnsutils libnss3-tools musl-tools
+test="$demo buildah chromium e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn ldnsutils libnss3-tools musl-tools
     libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd tini
     wireguard-go wireguard-tools zsh zstd"
-bench="$test dnsmasq-base dnsperf iperf3 unbound wrk"
+bench="$test dnsmasq-base dnsperf iperf3 skopeo unbound wrk"
 # Packages that Debian starts as services.
 services="caddy docker-registry nginx postgresql redis-server serf unbound"
 

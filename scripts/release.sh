@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # release.sh: builds stripped release binaries in bin/, with Swift's libraries linked in.
 #
-# The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, libyaml) stay dynamic: the distribution patches them.
+# The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, libyaml, zlib) stay dynamic: the distribution patches them.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

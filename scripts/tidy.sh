@@ -48,7 +48,7 @@ edge='/(API|Access|Cluster|Startup|Errors)/|/RemoteNode.swift'
 mapfile -t domain < <(git ls-files 'Sources/StellarDaemon/*.swift' | grep -vE "$edge")
 grep -nE '\bRPCError\b' "${domain[@]}" |
     breach 'a domain throws a DaemonError of its own; RPCError belongs to the edge (API, Access, Cluster, Startup, RemoteNode)'
-printf '%s\n' "${domain[@]}" | grep -vE '/(Replicas|Volumes|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
+printf '%s\n' "${domain[@]}" | grep -vE '/(Replicas|Volumes|Images|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
     xargs grep -nE '^import StellarRPC$' | breach 'this part of the daemon makes and serves no calls; it does not import StellarRPC'
 
 # Rules that need a parser are a small Swift program; it is built when its sources changed.

@@ -55,3 +55,19 @@ extension stat {
         #endif
     }
 }
+
+#if canImport(Darwin)
+/// Initializes the file actions of posix_spawn(3). Call `posix_spawn_file_actions_destroy` when you are done.
+package func makeSpawnActions() -> posix_spawn_file_actions_t? {
+    var actions: posix_spawn_file_actions_t?
+    posix_spawn_file_actions_init(&actions)
+    return actions
+}
+#else
+/// Initializes the file actions of posix_spawn(3). Call `posix_spawn_file_actions_destroy` when you are done.
+package func makeSpawnActions() -> posix_spawn_file_actions_t {
+    var actions = posix_spawn_file_actions_t()
+    posix_spawn_file_actions_init(&actions)
+    return actions
+}
+#endif

@@ -78,6 +78,8 @@ extension Requirement {
         access("/bin/busybox", X_OK) == 0
     }
 
+    package static let buildah = Requirement("buildah", remedy: "apt-get install buildah") { finds(["buildah"]) }
+
     /// The redis server of the example image.
     package static let redis = Requirement("redis", remedy: "apt-get install redis-server") { finds(["redis-server"]) }
 

@@ -52,6 +52,10 @@ struct TranslationTests {
             "ulimits: {nofile: {soft: '10', hard: 20}, memlock: -1}",
             #""ulimits": {"nofile": {"soft": 10, "hard": 20}, "memlock": "unlimited"}"#
         ),
+        (
+            "build: {context: ./api, target: prod, args: [A=1, UNSET]}",
+            #""build": {"context": "./api", "target": "prod", "args": ["A=1"]}"#
+        ),
         ("restart: no", #""restart": false"#),
         ("restart: 'on-failure:5'", #""restart": {"condition": "on-failure", "max_retries": 5}"#),
         ("ports: ['127.0.0.1:8080:80', '53:53/udp', 3000]", #""ports": ["127.0.0.1:8080:80", "53:53/udp", "3000"]"#),
@@ -155,7 +159,7 @@ struct TranslationTests {
             version: "3"
             services:
               web:
-                build: .
+                build: {ssh: [default]}
                 enviroment: [A=1]
                 expose: [80]
                 volumes:
@@ -172,7 +176,7 @@ struct TranslationTests {
             """
         )
         let errors = [
-            "compose.yaml:4:5: services.web.build: is not supported; build the image",
+            "compose.yaml:4:13: services.web.build.ssh: is not a supported key",
             "compose.yaml:5:5: services.web.enviroment: is not a supported key; did you mean \"environment\"?",
             "compose.yaml:8:9: services.web.volumes: nodes have no Docker socket",
             "compose.yaml:9:9: services.web.volumes: ./missing.conf does not exist",

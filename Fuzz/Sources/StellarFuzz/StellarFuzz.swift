@@ -5,6 +5,7 @@ import Glibc
 let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "access": fuzzAccess,
     "appfile": fuzzAppFile,
+    "archive": fuzzArchive,
     "yaml": fuzzYAML,
     "compose": fuzzCompose,
     "interpolation": fuzzInterpolation,

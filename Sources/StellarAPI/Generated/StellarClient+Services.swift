@@ -387,6 +387,54 @@ extension StellarClient {
         }
     }
 
+    /// The methods of `stellar.services.image.v1.Images`.
+    public var images: Images { .init(client: self) }
+
+    /// A client of `stellar.services.image.v1.Images`.
+    public struct Images: Sendable {
+        let client: StellarClient
+
+        /// Stores an image in the cluster. The client sends a start, and then the blobs that the daemon asks for.
+        public func push<Result: Sendable>(_ body: (RPCTypedCall<ImagesPushRequest, ImagesPushResponse>) async throws -> Result) async throws -> Result {
+            try await client.withCall(StellarMethods.Images.push, body)
+        }
+
+        /// Returns the platforms of the nodes.
+        public func platforms(_ request: Google_Protobuf_Empty = .init()) async throws -> ImagesPlatformsResponse {
+            try await client.call(StellarMethods.Images.platforms, request)
+        }
+
+        /// Lists the images of all nodes that respond.
+        public func list(_ request: Google_Protobuf_Empty = .init()) async throws -> ImagesListResponse {
+            try await client.call(StellarMethods.Images.list, request)
+        }
+
+        /// Deletes an image from all nodes that respond. Fails if an app needs it.
+        public func delete(_ request: ImagesDeleteRequest) async throws -> ImagesListResponse {
+            try await client.call(StellarMethods.Images.delete, request)
+        }
+
+        /// Deletes the images that Stellar brought to the nodes and that no app needs.
+        public func prune(_ request: ImagesPruneRequest) async throws -> ImagesListResponse {
+            try await client.call(StellarMethods.Images.prune, request)
+        }
+
+        /// Checks a registry's credentials, and stores them for all nodes.
+        public func login(_ request: ImagesLoginRequest) async throws {
+            try await client.send(StellarMethods.Images.login, request)
+        }
+
+        /// Deletes a registry's credentials.
+        public func logout(_ request: ImagesLogoutRequest) async throws {
+            try await client.send(StellarMethods.Images.logout, request)
+        }
+
+        /// Lists the registries that have credentials. No method returns a password.
+        public func logins(_ request: Google_Protobuf_Empty = .init()) async throws -> ImagesLoginsResponse {
+            try await client.call(StellarMethods.Images.logins, request)
+        }
+    }
+
     /// The methods of `stellar.services.job.v1.Jobs`.
     public var jobs: Jobs { .init(client: self) }
 
@@ -614,6 +662,39 @@ extension StellarClient {
         /// Stops and starts slots of this node.
         package func restart(_ request: PeerAppRestartRequest, _ body: (PeerAppEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerApps.restart, request, body)
+        }
+    }
+
+    /// The methods of `io.stellar.peer.v1.Images`.
+    package var peerImages: PeerImages { .init(client: self) }
+
+    /// A client of `io.stellar.peer.v1.Images`.
+    package struct PeerImages: Sendable {
+        let client: StellarClient
+
+        /// Fails with NOT_FOUND unless the called node has the blob.
+        package func find(_ request: PeerBlob) async throws {
+            try await client.send(StellarMethods.PeerImages.find, request)
+        }
+
+        /// Registers a node that needs a blob that no node has, and says which nodes it should get the blob from.
+        package func claim(_ request: PeerBlobClaim) async throws -> PeerBlobClaimResponse {
+            try await client.call(StellarMethods.PeerImages.claim, request)
+        }
+
+        /// Streams a blob. If the called node is still downloading it, messages without data report its progress first.
+        package func read(_ request: PeerBlob, _ body: (PeerBlobChunk) async throws -> Void) async throws {
+            try await client.stream(StellarMethods.PeerImages.read, request, body)
+        }
+
+        /// Makes the called node pull a pushed image from the other nodes.
+        package func keep(_ request: PeerImageName) async throws {
+            try await client.send(StellarMethods.PeerImages.keep, request)
+        }
+
+        /// Deletes the called node's images of a name, or, if the name is empty, its unused images.
+        package func remove(_ request: PeerImageRemoval) async throws -> PeerImageRemovalResponse {
+            try await client.call(StellarMethods.PeerImages.remove, request)
         }
     }
 

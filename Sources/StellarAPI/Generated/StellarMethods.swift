@@ -107,6 +107,20 @@ public enum StellarMethods {
         public static let health = RPCMethod(serviceName, "Health")
     }
 
+    /// `stellar.services.image.v1.Images`.
+    public enum Images {
+        public static let packageName = "stellar.services.image.v1"
+        public static let serviceName = "stellar.services.image.v1.Images"
+        public static let push = RPCMethod(serviceName, "Push")
+        public static let platforms = RPCMethod(serviceName, "Platforms")
+        public static let list = RPCMethod(serviceName, "List")
+        public static let delete = RPCMethod(serviceName, "Delete")
+        public static let prune = RPCMethod(serviceName, "Prune")
+        public static let login = RPCMethod(serviceName, "Login")
+        public static let logout = RPCMethod(serviceName, "Logout")
+        public static let logins = RPCMethod(serviceName, "Logins")
+    }
+
     /// `stellar.services.job.v1.Jobs`.
     public enum Jobs {
         public static let packageName = "stellar.services.job.v1"
@@ -173,6 +187,17 @@ public enum StellarMethods {
         package static let prepare = RPCMethod(serviceName, "Prepare")
         package static let apply = RPCMethod(serviceName, "Apply")
         package static let restart = RPCMethod(serviceName, "Restart")
+    }
+
+    /// `io.stellar.peer.v1.Images`.
+    package enum PeerImages {
+        package static let packageName = "io.stellar.peer.v1"
+        package static let serviceName = "io.stellar.peer.v1.Images"
+        package static let find = RPCMethod(serviceName, "Find")
+        package static let claim = RPCMethod(serviceName, "Claim")
+        package static let read = RPCMethod(serviceName, "Read")
+        package static let keep = RPCMethod(serviceName, "Keep")
+        package static let remove = RPCMethod(serviceName, "Remove")
     }
 
     /// `io.stellar.peer.v1.Node`.

@@ -118,20 +118,26 @@ struct AppDocument {
     /// The variables that a secret can come from.
     var environment = ProcessInfo.processInfo.environment
 
-    /// Converts the document to a deploy request.
+    /// Converts the document to a deploy request, and to the builds that must come before it.
     ///
+    /// - Parameter buildsImages: if false, a service with `build` uses the image that exists already.
     /// - Throws: `Failure` with one message for each error.
-    func request(console: Console) throws -> ApplicationCreateRequest {
+    func request(
+        console: Console,
+        buildsImages: Bool = true
+    ) throws -> (request: ApplicationCreateRequest, builds: [ServiceBuilds.Build]) {
         var resolved = self
         let files = FileUploads(resolving: &resolved.root, in: directory)
         let secrets = SecretUploads(resolving: &resolved.root, in: directory, variables: environment)
-        var request = ApplicationCreateRequest(try resolved.validated())
+        var spec = try resolved.validated()
         let errors = describe(files.errors + secrets.errors)
         guard errors.isEmpty else { throw Failure(errors, status: .badAppFile) }
-        for note in files.notes + secrets.notes { console.note(note.singleLine) }
+        let builds = try ServiceBuilds(resolving: &spec.app, in: directory, isEnabled: buildsImages)
+        var request = ApplicationCreateRequest(spec)
+        for note in files.notes + secrets.notes + builds.notes { console.note(note.singleLine) }
         request.files = files.uploads
         request.secrets = secrets.uploads
-        return request
+        return (request, builds.builds)
     }
 
     /// Checks the files and secrets that a deploy would upload. A missing secret is only a warning, because it often exists

@@ -27,6 +27,9 @@ struct ApplicationsCreate: Verb {
     @OptionGroup var waiting: WaitOption
     @OptionGroup var volumes: EmptyVolumesOption
 
+    @Flag(help: "Do not build images. Use the last pushed ones, or else the registry's.")
+    var noBuild = false
+
     func run() async throws { try await deploy(watchesStartup: false) }
 
     /// - Parameter watchesStartup: whether to wait five seconds for new replicas that have no check. The original `apps create`
@@ -34,9 +37,14 @@ struct ApplicationsCreate: Verb {
     func deploy(watchesStartup: Bool) async throws {
         // Validate all files before deploying any of them.
         let requests = try await input.documents(console: console, volumes: volumeNames).map {
-            try $0.request(console: console)
+            try $0.request(console: console, buildsImages: !noBuild)
         }
-        for var request in requests {
+        for (var request, builds) in requests {
+            if !dry.dryRun {
+                try await buildAndPush(builds, app: request.name, progress: progress.progress)
+            } else if !builds.isEmpty {
+                console.note("A dry run builds no images, so the plan does not show changes to their content.")
+            }
             request.allowEmptyVolumes = volumes.allowEmptyVolumes
             request.watchStartup = watchesStartup
             try await create(request)

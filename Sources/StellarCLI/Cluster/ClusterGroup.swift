@@ -6,7 +6,7 @@ struct ClusterGroup: AsyncParsableCommand {
         abstract: "Commands about all nodes.",
         subcommands: [
             ClusterNodes.self, ClusterInfo.self, ClusterStatus.self, ClusterHealth.self, ClusterContainers.self,
-            ClusterImages.self, ClusterPeers.self, ClusterRTT.self, ClusterKeysGroup.self,
+            ClusterPeers.self, ClusterRTT.self, ClusterKeysGroup.self,
             ClusterQuarantineGroup.self, ClusterAdmission.self, ClusterAdmit.self, ClusterTokenGroup.self,
             ClusterAccessGroup.self, ClusterLeave.self, ClusterForget.self, ClusterRemove.self, ClusterRotate.self,
             ClusterSecure.self,

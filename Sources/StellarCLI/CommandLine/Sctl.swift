@@ -39,7 +39,8 @@ struct Sctl: AsyncParsableCommand {
             CommandGroup(
                 name: "Storage and network",
                 subcommands: [
-                    VolumesGroup.self, ImagesGroup.self, ProxyGroup.self, Ports.self, NameserverGroup.self,
+                    VolumesGroup.self, ImagesGroup.self, RegistryGroup.self, ProxyGroup.self, Ports.self,
+                    NameserverGroup.self,
                     NetworkGroup.self,
                 ]
             ),

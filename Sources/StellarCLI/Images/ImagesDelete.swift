@@ -1,26 +1,28 @@
 import ArgumentParser
 import StellarAPI
+import SwiftProtobuf
 
 struct ImagesDelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
-        abstract: "Remove an image. Its containers continue to run.",
+        abstract: "Remove an image from all nodes, unless an app needs it.",
         usage: "sctl [global options] images delete <image>"
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     @Argument(
-        help: ArgumentHelp("The full reference, such as docker.io/library/redis:alpine.", valueName: "image"),
+        help: ArgumentHelp("The name and tag, as in sctl images list.", valueName: "image"),
         completion: NameCompletion.images
     )
     var image: String?
 
-    func validate() throws { _ = try ImageReference.required(image) }
+    func validate() throws { _ = try ImageArgument.required(image) }
 
     func run() async throws {
-        let image = try ImageReference.required(image)
-        try await withClient { try await $0.node.deleteImage(image) }
+        let image = try ImageArgument.required(image)
+        let response = try await withClient(limit: nil) { try await $0.images.delete(.with { $0.name = image }) }
         report(image, "deleted")
+        console.noteMissing(response.missing)
     }
 }

@@ -1,30 +1,38 @@
 import ArgumentParser
 import StellarAPI
 import StellarCore
-import StellarPlatform
 
 struct ImagesList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the node's images.",
+        abstract: "List the images of all nodes, and the apps that need them.",
         usage: "sctl [global options] images list"
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        let images = try await withClient { try await $0.node.images() }.sorted { $0.id < $1.id }
+        let response = try await withClient { try await $0.images.list() }
         switch globals.output {
-        case .table: console.writeOut(Self.table(images))
-        case .json: console.print(images.jsonText)
+        case .table: console.writeOut(Self.table(response.images))
+        case .json: console.print(response.images.jsonText)
         }
+        console.noteMissing(response.missing)
     }
 
-    static func table(_ images: [RuntimeImage]) -> String {
-        var table = Table("IMAGE", "DIGEST", "SIZE")
+    static func table(_ images: [ImagesImage]) -> String {
+        var table = Table(["IMAGE", "DIGEST", "SIZE", "NODES", "APPS"], minimumWidth: 0)
         for image in images {
-            table.add(image.id, String(image.digest.prefix(19)), HumanSize.format(UInt64(max(0, image.size))))
+            table.add(
+                image.name,
+                String(image.digest.prefix(19)),
+                HumanSize.format(UInt64(max(0, image.size))),
+                image.nodes.count > 4 ? "\(image.nodes.count) nodes" : list(image.nodes),
+                list(image.apps)
+            )
         }
         return table.text
     }
+
+    private static func list(_ names: [String]) -> String { names.isEmpty ? "-" : names.joined(separator: ", ") }
 }

@@ -23,10 +23,10 @@ struct ImagesPull: Verb {
     )
     var image: String?
 
-    func validate() throws { _ = try ImageReference.required(image) }
+    func validate() throws { _ = try ImageArgument.required(image) }
 
     func run() async throws {
-        let image = try ImageReference.required(image)
+        let image = try ImageArgument.required(image)
         let reporter = ProgressReporter(console: console, mode: progress.progress)
         try await withClient(limit: nil) { client in
             let snapshotter = snapshotter

@@ -46,17 +46,26 @@ struct SecretsSet: Verb {
 
     private func value() throws -> [UInt8] {
         guard file == "-" else { return try FileBytes.read(file, limit: Secret.maximumSize) }
-        guard console.isInputTerminal else { return Secret.withoutLineEnding(try console.readIn(Secret.maximumSize)) }
+        return try console.readSecret(prompt: "Value of \(secret.name)")
+    }
+}
+
+extension Console {
+    /// Reads a password or key from stdin. On a terminal, it prompts for one line and does not show it.
+    func readSecret(prompt: String) throws -> [UInt8] {
+        guard isInputTerminal else { return Secret.withoutLineEnding(try readIn(Secret.maximumSize)) }
         let terminal = RawTerminal(keysOnly: true, editsLines: true)
-        console.writeError("Value of \(secret.name) (not shown): ")
+        writeError("\(prompt) (not shown): ")
         let line = readLine() ?? ""
         // Discard the rest of a pasted text, which the shell would otherwise run.
         let isOneLine = terminal.pressedKeys().isEmpty
         tcflush(STDIN_FILENO, TCIFLUSH)
         terminal.restore()
-        console.writeError("\n")
+        writeError("\n")
         // A terminal cuts off lines at 4095 characters (termios(3)).
-        guard isOneLine, line.utf8.count < 4095 else { throw Failure("the value is not one short line; use --file") }
+        guard isOneLine, line.utf8.count < 4095 else {
+            throw Failure("the value is not one short line; redirect stdin from a file instead")
+        }
         return Array(line.utf8)
     }
 }

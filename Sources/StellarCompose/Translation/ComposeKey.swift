@@ -39,6 +39,11 @@ package struct ComposeKey: Sendable {
             as: .translated { $0.pullPolicy($1) },
             "by default, each deploy looks up the tag again"
         ),
+        ComposeKey(
+            "build",
+            as: .translated { $0.build($1) },
+            "`context`, `dockerfile`, `target` and `args`; see [Images](Images.md)"
+        ),
         ComposeKey("command", "entrypoint", as: elsewhere),
         ComposeKey("environment", as: field("process.env", \.asAssignments), "values may contain `secret://NAME`"),
         ComposeKey("env_file", "extends", "profiles", as: elsewhere),
@@ -133,7 +138,6 @@ package struct ComposeKey: Sendable {
         ComposeKey("dns_opt", as: .warned, "containers use the default resolver options"),
         ComposeKey("label_file", as: .warned, "move the labels to `labels`"),
 
-        ComposeKey("build", as: .refused(), "build the image, push it to a registry, and replace `build` with `image`"),
         ComposeKey("volumes_from", as: .refused(), "mount the same named volumes in both services"),
         ComposeKey("external_links", as: .refused(), "reach a service of another app as APP.SERVICE.stellar"),
         ComposeKey("post_start", "pre_stop", as: .refused(), "use `pre_start`, or run the command from the entrypoint"),

@@ -73,6 +73,27 @@ struct ServiceTranslator {
         output.set("process.args", to: command)
     }
 
+    mutating func build(_ value: ComposeValue) {
+        let cacheKeys = ["no_cache", "pull"]
+        diagnostics.check(
+            value,
+            reads: ["context", "dockerfile", "target", "args"] + cacheKeys,
+            ignores: ["cache_from", "cache_to", "labels", "platforms", "tags"]
+        )
+        for key in cacheKeys.compactMap({ value[$0] }) where key.flag == true {
+            diagnostics.warn(key, "has no effect; the builder uses its cache and the base images that it has")
+        }
+        // An argument whose variable is not set has no value, so that the Dockerfile's default applies.
+        let args = value["args"].map {
+            $0.with(.array($0.entries.filter { !$0.isNull }.map { $0.with("\($0.key)=\($0.text)") }))
+        }
+        let build = value.with([
+            "context": value["context"]?.node, "dockerfile": value["dockerfile"]?.asString,
+            "target": value["target"]?.asString, "args": args,
+        ])
+        output.set("build", to: build)
+    }
+
     mutating func pullPolicy(_ value: ComposeValue) {
         if ["daily", "weekly", "refresh"].contains(value.text) || value.text.hasPrefix("every_") {
             return diagnostics.ignore(value)

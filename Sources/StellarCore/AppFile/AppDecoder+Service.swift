@@ -29,7 +29,6 @@ extension AppDecoder {
         "placement": "did you mean \"placement_preference\"?",
         "cap_add": "use \"capabilities\": {\"add\": […]}",
         "cap_drop": "use \"capabilities\": {\"drop\": […]}",
-        "build": "build the image, push it to a registry, and name it in \"image\"",
         "cpu_shares": "use \"resources\": {\"cpu\": …}",
         "cpuset": "use \"resources\": {\"cpu\": …}",
         "deploy": "use \"replicas\", \"mode\", \"resources\", \"restart\", \"update\" and \"placement_preference\"",
@@ -123,8 +122,10 @@ extension AppDecoder {
         }
     }
 
-    mutating func image(_ fields: DocumentReader.Fields) -> String {
+    mutating func image(_ fields: DocumentReader.Fields, of service: String) -> String {
         guard fields.node("image") != nil else {
+            // The service's name alone could hide an image of Docker Hub, such as nginx.
+            if fields.node("build") != nil { return "\(ImageReference.pushedDomain(of: nil))/build/\(service):latest" }
             let message = "is missing; give an image such as \"docker.io/library/redis:alpine\""
             reader.report(fields.path("image"), at: fields.offset("image"), message)
             return ""

@@ -22,9 +22,16 @@ enum AppSchema {
     )
 
     static let service = JSONSchema.object(
-        required: ServiceField.all.filter(\.isRequired).map(\.name),
+        required: ["name"],
         ServiceField.all.map { ($0.name, $0.schema) }
-    )
+    ).requiring(anyOf: "image", "build")
+
+    static let build = JSONSchema.object([
+        ("context", .string.described("The directory to build in, relative to the app file, or a Git URL.")),
+        ("dockerfile", .string.described("The path of the Dockerfile, relative to the context.")),
+        ("target", .string.described("The stage to build.")),
+        ("args", .strings.described("Build arguments, as KEY=value.")),
+    ])
 
     static let process = JSONSchema.object([
         ("uid", userID.described("The numeric user.")),

@@ -17,7 +17,7 @@ extension ServiceField {
             "image",
             \.image,
             summary: "The image reference, such as redis:alpine.",
-            format: .required(.string) { $0.image($1.fields) },
+            format: .required(.string) { $0.image($1.fields, of: $1.service.name) },
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
@@ -601,6 +601,21 @@ extension ServiceField {
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
+        ),
+        ServiceField(
+            "build",
+            \.build,
+            summary: "How sctl deploy builds the image: a directory, or an object.",
+            format: .optional(
+                FieldFormat(
+                    schema: .anyOf(.string, AppSchema.build),
+                    decode: { $0.build($1.fields) },
+                    encode: { AppFile.node(of: $0).value }
+                )
+            ),
+            change: .keepsContainer,
+            role: .deploy,
+            visibility: .secret
         ),
     ]
 

@@ -42,7 +42,6 @@ struct ServiceField: Sendable {
     let name: String
     let keyPath: any PartialKeyPath<Service> & Sendable
     let change: Change
-    let isRequired: Bool
     let schema: JSONSchema
     /// Sets the field from a document. A missing field keeps its default.
     let decode: @Sendable (inout AppDecoder, DocumentReader.Fields, inout Service) -> Void
@@ -64,7 +63,6 @@ struct ServiceField: Sendable {
         self.name = name
         self.keyPath = keyPath
         self.change = change
-        isRequired = format.isRequired
         schema = format.schema.described(summary)
         decode = { decoder, fields, service in
             let source = Source(name: name, fields: fields, service: service)

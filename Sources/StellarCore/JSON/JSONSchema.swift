@@ -53,6 +53,11 @@ struct JSONSchema: Sendable {
         return required.isEmpty ? schema : schema.with("required", .strings(required))
     }
 
+    /// The schema of an object that must have at least one of these members.
+    func requiring(anyOf names: String...) -> Self {
+        with("anyOf", .array(names.map { JSONNode(Self(["required": .strings([$0])]).value) }))
+    }
+
     /// The schema with the text that editors show for the value.
     func described(_ description: String) -> Self { with("description", .string(description)) }
 

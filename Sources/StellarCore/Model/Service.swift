@@ -6,6 +6,8 @@ public struct Service: Sendable, Hashable {
     public var name: String
     /// The image reference. ``AppFile`` gives it in its full form, e.g. `docker.io/library/redis:alpine`.
     public var image: String
+    /// How `sctl deploy` builds the image. `sctl` removes this from the spec that it sends.
+    public var build: ImageBuild?
     /// When to ask the registry which image the tag names. By default at each create; without an answer, a node's image
     /// of that name counts.
     public var pullPolicy: PullPolicy?

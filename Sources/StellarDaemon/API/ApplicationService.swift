@@ -165,9 +165,13 @@ struct ApplicationService: Sendable {
         note: (String) async throws -> Void,
         _ progress: @escaping ProgressHandler
     ) async throws {
-        let spec = try AppSpec(request: request)
-        let app = spec.app
+        var spec = try AppSpec(request: request)
+        let app = request.keepImages ? spec.app : apps.context.store.preferringPushedImages(in: spec.app)
         try check(app, by: caller)
+        for (named, pushed) in zip(spec.app.services, app.services) where named.image != pushed.image {
+            try await note("\(app.name).\(named.name) uses the pushed image \(pushed.image)")
+        }
+        spec.app = app
         let command = AppCommand(deploying: spec, keepImages: request.keepImages)
         if !spec.servicesWithoutReplicas.isEmpty {
             for text in command.notes(given: await apps.commands.latest(app.name)) { try await note(text) }

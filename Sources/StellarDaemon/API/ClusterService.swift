@@ -108,7 +108,7 @@ struct ClusterService: Sendable {
     /// The nodes whose share is missing, with the reason.
     ///
     /// - Throws: the failure of this node, if no node did its share.
-    private static func missing<Item>(_ shares: [NodeResult<[Item]>]) throws -> [ClusterNode] {
+    static func missing<Item>(_ shares: [NodeResult<[Item]>]) throws -> [ClusterNode] {
         if let failure = shares.first(where: \.node.isSelf)?.failure, shares.allSatisfy({ $0.value == nil }) {
             throw failure
         }

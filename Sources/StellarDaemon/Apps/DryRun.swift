@@ -9,7 +9,7 @@ extension Orchestrator {
     func plan(_ request: ApplicationPlanRequest) async throws -> ApplicationPlanResponse {
         let nodes = await context.nodes()
         let preview = try await commands.dryRun(
-            AppCommand(request),
+            AppCommand(request, store: context.store),
             files: request.create.uploadedFiles(),
             secrets: request.create.secrets.keys.sorted(),
             allowsEmptyVolumes: request.create.allowEmptyVolumes
@@ -115,9 +115,11 @@ extension AppCommand {
         self = keepImages ? .update(spec.app, keepingScaleOf: services) : .deploy(spec.app, keepingScaleOf: services)
     }
 
-    fileprivate init(_ request: ApplicationPlanRequest) throws {
+    fileprivate init(_ request: ApplicationPlanRequest, store: any StorePort) throws {
         if request.hasCreate {
-            self.init(deploying: try AppSpec(request: request.create), keepImages: request.create.keepImages)
+            var spec = try AppSpec(request: request.create)
+            if !request.create.keepImages { spec.app = store.preferringPushedImages(in: spec.app) }
+            self.init(deploying: spec, keepImages: request.create.keepImages)
         } else if request.hasScale {
             self = .scale(request.scale.name, replicas: Int(clamping: request.scale.replicas))
         } else if request.hasDelete {

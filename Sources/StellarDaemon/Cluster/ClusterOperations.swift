@@ -30,8 +30,17 @@ struct ClusterOperations: Sendable {
         here: () async throws -> Value,
         there: @escaping @Sendable (StellarClient.PeerNode) async throws -> Value
     ) async -> [NodeResult<Value>] {
+        await everywhere(nodes, here: here, withClient: { try await there($0.peerNode) })
+    }
+
+    /// The same for calls to any of the other nodes' services.
+    func everywhere<Value: Sendable>(
+        _ nodes: [NodeView]? = nil,
+        here: () async throws -> Value,
+        withClient call: @escaping @Sendable (StellarClient) async throws -> Value
+    ) async -> [NodeResult<Value>] {
         let all = if let nodes { nodes } else { await self.nodes() }
-        async let called = clients.call(all.filter(\.isReachable), limit: limit) { try await there($0.peerNode) }
+        async let called = clients.call(all.filter(\.isReachable), limit: limit, call)
         var results: [String: Result<Value, RPCError>] = [:]
         if all.contains(where: \.isSelf) {
             do {

@@ -8,6 +8,11 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
+/// Provides the credentials and the other nodes for a pull.
+protocol PullSettings: Sendable {
+    func options(for image: String) -> PullOptions
+}
+
 /// containerd, through ``ContainerRuntime``.
 struct ContainerdPort: RuntimePort {
     /// The extension with the ``SpecificationHash``. It is not a label, because every role can filter containers by label, and
@@ -17,7 +22,7 @@ struct ContainerdPort: RuntimePort {
     private static let firstRuntime = "io.containerd.runtime.v1.linux"
 
     var runtime: ContainerRuntime
-    var pullOptions: PullOptions
+    var pulls: any PullSettings
     /// Paths of runtimes that apps may name.
     var allowedRuntimes: [String]
     var policy: PrivilegePolicy
@@ -44,7 +49,9 @@ struct ContainerdPort: RuntimePort {
     }
 
     func registryDigest(_ reference: String) async throws -> String {
-        try await runtime.registryDigest(reference, options: pullOptions.registry)
+        try await namingNode {
+            try await runtime.registryDigest(reference, options: pulls.options(for: reference).registry)
+        }
     }
 
     func localDigest(_ reference: String) async throws -> String? { try await runtime.localDigest(reference) }
@@ -62,9 +69,18 @@ struct ContainerdPort: RuntimePort {
         snapshotter: String,
         progress: @escaping @Sendable (PullStep) -> Void
     ) async throws {
-        var options = pullOptions
+        var options = pulls.options(for: reference)
         options.snapshotter = snapshotter
-        _ = try await runtime.pull(reference, options: options) { progress(PullStep($0)) }
+        _ = try await namingNode { try await runtime.pull(reference, options: options) { progress(PullStep($0)) } }
+    }
+
+    /// Adds this node's name to a registry's refusal, because nodes can have different credentials.
+    private func namingNode<Result>(_ body: () async throws -> Result) async throws -> Result {
+        do {
+            return try await body()
+        } catch  where Cause(of: error).code == .unauthenticated {
+            throw Cause(.unauthenticated, "node \(store.node): \(Cause(of: error).message)")
+        }
     }
 
     func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws {

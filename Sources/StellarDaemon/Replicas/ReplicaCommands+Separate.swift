@@ -101,11 +101,19 @@ extension ReplicaCommands {
     }
 
     private func container(of start: ReplicaExecStart) throws -> Separate {
-        let image: ImageReference
+        var image: ImageReference
         do {
             image = try ImageReference.parse(start.image)
         } catch {
             throw ClusterError(.invalidArgument, error.description)
+        }
+        if let owner = image.owner {
+            try Requester.current.requireAdmin(because: "image \(image) belongs to the app \(owner)")
+        }
+        if image.digest == nil, let tag = image.isPushed ? image : image.pushed(for: nil),
+            let pushed = cluster.store.get(tag.description, from: Tables.pushedImages)
+        {
+            image = tag.pinned(to: pushed.digest)
         }
         let name = Name.suggestion(for: image.path.pathParts.last ?? "")
         // The container belongs to no app, and there may be one named "run".

@@ -53,7 +53,7 @@ extension DaemonParts {
             NetworkKeeper(network: network.nodeNetwork),
             ProxyKeeper(proxy: traffic.proxy), MessageService(bus: bus, cluster: operations),
             PortKeeper(ports: traffic.ports), ServiceAddressKeeper(addresses: traffic.services), runtime.guards,
-            MemoryService(),
+            ImageUpkeep(keeper: runtime.images), MemoryService(),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),
             StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust), api,
         ]

@@ -56,6 +56,7 @@ extension DaemonParts {
             ).service,
             applicationService.service,
             SecretService(applications: applicationService).service,
+            ImageService(keeper: runtime.images, permissions: control.permissions).service,
             replicaService.service,
             JobService(
                 apps: apps,
@@ -95,6 +96,7 @@ extension DaemonParts {
                 host: runtime.volumes,
                 permissions: control.permissions
             ).service,
+            PeerImagesService(keeper: runtime.images).service,
             StoreExchangeService(store: disk.store).service,
             PeerNodeService(
                 cluster: operations,

@@ -40,6 +40,15 @@ struct ReconcileService: Service {
     }
 }
 
+/// Copies pushed images, and removes unused images.
+struct ImageUpkeep: Service {
+    var keeper: ImageKeeper
+
+    func run() async throws {
+        await cancelWhenGracefulShutdown { await keeper.run() }
+    }
+}
+
 /// Gives memory back that requests needed for a moment.
 struct MemoryService: Service {
     private static let period = Duration.seconds(10)

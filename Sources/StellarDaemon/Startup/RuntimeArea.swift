@@ -14,6 +14,7 @@ struct RuntimeArea: Sendable {
     var controlPlane: ControlPlane
     var volumes: HostVolumes
     var guards: ContainerGuards
+    var images: ImageKeeper
 
     var reconciler: Reconciler { controlPlane.agent }
 
@@ -34,7 +35,8 @@ struct RuntimeArea: Sendable {
         )
         context.resources.add { await runtime.close() }
         let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
-        let port = port(context, runtime: runtime, volumes: volumes, store: disk.store)
+        let images = images(context, runtime: runtime, traffic: traffic)
+        let port = port(context, exchange: images.exchange, volumes: volumes, store: disk.store)
         let guards = ContainerGuards(context, disk, network.network, cache)
         let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: volumes.freezer)
         let plane = controlPlane(
@@ -53,7 +55,31 @@ struct RuntimeArea: Sendable {
         context.problems.register(.node) {
             await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
         }
-        return RuntimeArea(runtime: runtime, port: port, controlPlane: plane, volumes: volumes, guards: guards)
+        return RuntimeArea(
+            runtime: runtime,
+            port: port,
+            controlPlane: plane,
+            volumes: volumes,
+            guards: guards,
+            images: images
+        )
+    }
+
+    private static func images(_ context: DaemonContext, runtime: ContainerRuntime, traffic: NodeTraffic) -> ImageKeeper
+    {
+        var registry = RegistryOptions()
+        if !context.configuration.registryHostsDirectories.isEmpty {
+            registry.hostsDirectories = context.configuration.registryHostsDirectories
+        }
+        let exchange = ImageExchange(
+            cluster: traffic.cluster,
+            runtime: runtime,
+            cache: traffic.cache,
+            registry: registry
+        )
+        let keeper = ImageKeeper(exchange: exchange, logger: context.logger("images"))
+        context.problems.register(.node) { keeper.problems }
+        return keeper
     }
 
     private static func volumes(
@@ -96,18 +122,14 @@ struct RuntimeArea: Sendable {
 
     private static func port(
         _ context: DaemonContext,
-        runtime: ContainerRuntime,
+        exchange: ImageExchange,
         volumes: HostVolumes,
         store: ReplicatedStore
     ) -> ContainerdPort {
         let configuration = context.configuration
-        var pullOptions = PullOptions()
-        if !configuration.registryHostsDirectories.isEmpty {
-            pullOptions.registry.hostsDirectories = configuration.registryHostsDirectories
-        }
         return ContainerdPort(
-            runtime: runtime,
-            pullOptions: pullOptions,
+            runtime: exchange.runtime,
+            pulls: exchange,
             allowedRuntimes: configuration.allowedRuntimes,
             policy: context.privilegePolicy,
             stateDirectory: configuration.stateDirectory,

@@ -46,8 +46,8 @@ struct CommandChecks {
         if !allowsEmpty { try next.checkKeepsData(of: previous, catalog: catalog) }
     }
 
-    /// Throws if another app already uses one of this app's host names or ports, or if the proxy would reject the app's
-    /// settings.
+    /// Throws if another app already uses one of this app's host names or ports, if the proxy would reject the app's
+    /// settings, or if the app cannot have one of its images.
     func checkConflicts(of app: App) async throws {
         if let (host, holder) = ProxyRoutes.holder(of: app, among: context.cache.current.apps.values) {
             throw AppError(
@@ -62,6 +62,14 @@ struct CommandChecks {
             )
         }
         for service in app.services {
+            if let owner = ImageReference(service.image)?.owner, owner != app.name {
+                let advice = "push it for this app with: sctl images push IMAGE --app \(app.name)"
+                throw AppError(.permissionDenied, "image \(service.image) belongs to the app \(owner); \(advice)")
+            }
+            guard service.build == nil else {
+                let advice = "deploy the file with sctl, or push the image and remove \"build\""
+                throw AppError(.invalidArgument, "\(app.name).\(service.name): only sctl can build an image; \(advice)")
+            }
             do { _ = try TimeZoneRules.named(service.job?.timeZone) } catch {
                 throw AppError(.failedPrecondition, "\(app.name).\(service.name): \(Cause(of: error).message)")
             }

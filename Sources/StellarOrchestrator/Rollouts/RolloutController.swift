@@ -96,10 +96,9 @@ struct RolloutController: Sendable {
 
 /// Chooses the node that acts for an app, without an election.
 enum AppLeaders {
-    /// The healthy nodes, with the leader first. Nodes that see the same members get the same order (rendezvous hashing;
-    /// Thaler and Ravishankar, 1998).
+    /// The healthy nodes, with the leader first.
     static func ranking(for app: String, among nodes: [NodeView], preferring preferred: String?) -> [String] {
-        nodes.filter { $0.isAvailable && !$0.isUnfit }
-            .map { ($0.id == preferred ? "" : fingerprint(of: "\(app) \($0.id)"), $0.id) }.sorted { $0 < $1 }.map(\.1)
+        let ids = nodes.ranked(for: app).map(\.id)
+        return ids.filter { $0 == preferred } + ids.filter { $0 != preferred }
     }
 }

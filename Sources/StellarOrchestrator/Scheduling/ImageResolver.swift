@@ -21,12 +21,16 @@ struct ImageResolver {
         _ progress: @escaping ProgressHandler
     ) async throws -> [String: String] {
         let known = context.cache.current.apps[app]?.images ?? [:]
+        let isPrivileged = services.contains { Requester.current.policy.needsAdmin(containerOf: $0) }
         let wanted = services.filter { $0.replicas > 0 && ImageReference($0.image)?.digest == nil }
         return try await withThrowingTaskGroup(of: (String, String).self) { group in
             for (image, services) in Dictionary(grouping: wanted, by: \.image).sorted(by: { $0.key < $1.key }) {
                 let policy = Self.strictest(services.map(\.pullPolicy))
                 let id = ContainerID(app: app, service: services[0].name, replica: 0)
                 group.addTask {
+                    if ImageReference(image)?.isPushed == true {
+                        return (image, try digest(ofPushed: image, isPrivileged: isPrivileged))
+                    }
                     if policy == .missing, let digest = known[image] { return (image, digest) }
                     do {
                         let digest = try await digest(of: services[0], policy) {
@@ -43,6 +47,17 @@ struct ImageResolver {
             }
             return try await group.reduce(into: [:]) { $0[$1.0] = $1.1 }
         }
+    }
+
+    private func digest(ofPushed image: String, isPrivileged: Bool) throws(AppError) -> String {
+        guard let pushed = context.store.get(image, from: Tables.pushedImages) else {
+            throw AppError(.notFound, "image \(image) has not been pushed; push it with: sctl images push")
+        }
+        guard !(pushed.isRestricted && isPrivileged) else {
+            let advice = "this app has privileges on its nodes, so push the image again with the role admin"
+            throw AppError(.permissionDenied, "image \(image) was pushed with the role deploy; \(advice)")
+        }
+        return pushed.digest
     }
 
     private func digest(

@@ -17,14 +17,18 @@ extension ContainerRuntime {
         options: RegistryOptions = RegistryOptions()
     ) async throws -> String {
         try await imageErrors {
-            var timeouts = HTTPTimeouts()
-            timeouts.connect = Self.registryLimit
-            timeouts.total = Self.registryLimit
-            var retry = RetryPolicy()
-            retry.attempts = 2
-            let session = try session(ImageReference.parsing(reference), options, timeouts: timeouts, retry: retry)
-            return try await session.resolve().digest.description
+            try await quickSession(ImageReference.parsing(reference), options).resolve().digest.description
         }
+    }
+
+    /// A session that gives up after a few seconds, because a user is waiting.
+    func quickSession(_ reference: ImageReference, _ options: RegistryOptions) throws -> RegistrySession {
+        var timeouts = HTTPTimeouts()
+        timeouts.connect = Self.registryLimit
+        timeouts.total = Self.registryLimit
+        var retry = RetryPolicy()
+        retry.attempts = 2
+        return try session(reference, options, timeouts: timeouts, retry: retry)
     }
 
     /// The digest of this node's image of that name; of several, the one that came last. Nil without one.

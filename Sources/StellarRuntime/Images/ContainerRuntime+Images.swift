@@ -6,10 +6,14 @@ import SwiftProtobuf
 
 extension ContainerRuntime {
     /// The images of the namespace, by name.
-    package func images() async throws -> [ImageInfo] {
+    ///
+    /// - Parameter withSizes: if false, the sizes are 0, which saves reading the manifests.
+    package func images(withSizes: Bool = true) async throws -> [ImageInfo] {
         try await imageErrors {
             var images: [ImageInfo] = []
-            for image in try await imageRecords() { images.append(try await info(image, platform: .current)) }
+            for image in try await imageRecords() {
+                images.append(withSizes ? try await info(image, platform: .current) : ImageInfo(image, size: 0))
+            }
             return images.sorted { $0.name < $1.name }
         }
     }
@@ -27,11 +31,18 @@ extension ContainerRuntime {
                 guard try await imageRecord(reference) != nil else { throw missing(reference) }
                 named = [reference]
             }
-            for name in named {
-                var request = ContainerdImagesDeleteImageRequest()
-                request.name = name
-                request.sync = true
-                _ = try await call(
+            try await deleteImages(named: named)
+        }
+    }
+
+    /// Removes the images with exactly these names. Their content is gone when this returns, unless something else uses it.
+    package func deleteImages(named names: [String]) async throws {
+        for name in names {
+            var request = ContainerdImagesDeleteImageRequest()
+            request.name = name
+            request.sync = name == names.last
+            _ = try await ifPresent {
+                try await call(
                     ImagesMethod.delete,
                     request,
                     returning: Google_Protobuf_Empty.self,

@@ -8,7 +8,7 @@ extension ContainerRuntime {
     /// containerd's own default.
     package static let defaultSnapshotter = "overlayfs"
 
-    /// Pulls an image from its registry and unpacks it, or updates an existing one. Content that containerd has is not
+    /// Pulls an image from other nodes or its registry and unpacks it, or updates an existing one. Content that containerd has is not
     /// fetched again; concurrent pulls, also of other processes, share their common content.
     ///
     /// A cancelled or failed pull leaves no partial content.
@@ -39,14 +39,15 @@ extension ContainerRuntime {
         try await imageErrors {
             let parsed = try ImageReference.parsing(reference)
             let name = parsed.description
-            let session = try session(parsed, options.registry, timeouts: timeouts, retry: retry)
+            let registry =
+                try parsed.isPushed ? nil : session(parsed, options.registry, timeouts: timeouts, retry: retry)
             progress(PullProgress(reference: name, digest: "", kind: .image, state: .resolving))
             let slowNotice = Task {
                 try await Task.sleep(for: Self.registryLimit)
                 progress(PullProgress(reference: name, digest: "", kind: .image, state: .unanswered))
             }
             defer { slowNotice.cancel() }
-            let target = try await session.resolve()
+            let target = try await resolve(parsed, peers: options.peers, registry: registry)
             slowNotice.cancel()
             let digest = target.digest.description
             progress(PullProgress(reference: name, digest: digest, kind: .image, state: .resolved))
@@ -54,17 +55,32 @@ extension ContainerRuntime {
                 let store = ContentStore(runtime: self, lease: lease)
                 let puller = Puller(
                     store: store,
-                    session: session,
-                    platform: options.platform ?? .current,
-                    unpacker: Unpacker(store: store, snapshotter: options.snapshotter, name: name),
+                    reference: parsed,
+                    origin: registry,
+                    options: options,
                     report: progress
                 )
-                try await puller.pull(target)
-                return try await record(name, target: target)
+                let platform = try await puller.pull(target)
+                return try await info(try await record(name, target: target), platform: platform)
             }
             progress(PullProgress(reference: name, digest: digest, kind: .image, state: .done))
-            return try await info(image, platform: options.platform ?? .current)
+            return image
         }
+    }
+
+    /// Finds an image's manifest. Only a registry knows what a tag means, but any node can supply the manifest of a digest.
+    private func resolve(
+        _ reference: ImageReference,
+        peers: (any ImagePeers)?,
+        registry: RegistrySession?
+    ) async throws -> Descriptor {
+        if let digest = reference.digest.flatMap({ ContentDigest($0) }), let bytes = await peers?.manifest(digest),
+            let mediaType = ManifestDocument.mediaType(of: bytes)
+        {
+            return Descriptor(mediaType: mediaType, digest: digest, size: Int64(bytes.count))
+        }
+        guard let registry else { throw ImageError.notOnAnyNode(reference) }
+        return try await registry.resolve()
     }
 
     func session(
@@ -91,6 +107,7 @@ extension ContainerRuntime {
         var create = ContainerdImagesCreateImageRequest()
         create.image.name = name
         create.image.target = ContainerdDescriptor(target)
+        create.image.labels = [ContentLabels.managed: "true"]
         do {
             let response: ContainerdImagesCreateImageResponse = try await call(
                 ImagesMethod.create,

@@ -9,6 +9,8 @@ package enum ContentLabels {
     package static let expiry = "containerd.io/gc.expire"
     /// The image that a lease of Stellar's was made for; it finds leases after a crash.
     package static let pull = "stellar.io/pull"
+    /// Marks the images that Stellar brought to the node, which are the only ones that it cleans up.
+    package static let managed = "stellar.io/managed"
     /// The longest label that containerd accepts, key and value together.
     package static let maximumLength = 4096
 

@@ -23,6 +23,8 @@ struct Ingest: Sendable {
     let labels: [String: String]
     /// For messages: `layer … of image …`.
     let name: String
+    /// Whether partial content stays if the write is interrupted.
+    var isResumable = false
 
     /// Writes in flight that containerd has not acknowledged. Two keep it busy, and limit a layer's memory here to two
     /// messages of at most 256 KiB.
@@ -37,7 +39,7 @@ struct Ingest: Sendable {
     /// Restarts of a write whose partial file another client removed.
     private static let restarts = 2
 
-    /// Writes the bytes of `source`. A failure leaves no partial content.
+    /// Writes the bytes of `source`. A failure leaves no partial content, unless ``isResumable`` applies.
     ///
     /// Writes of one object by this process take turns before they reach containerd, so that the end of one does not
     /// disturb another.
@@ -76,7 +78,7 @@ struct Ingest: Sendable {
                 restarts += 1
                 await giveUp()
             } catch {
-                await giveUp()
+                if !(isResumable && isInterruption(error)) { await giveUp() }
                 throw (error as? Failure).map { explain($0) } ?? error
             }
         }

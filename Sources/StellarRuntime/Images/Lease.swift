@@ -2,6 +2,7 @@ import FoundationEssentials
 import Logging
 import StellarRPC
 import StellarRPCProtobuf
+import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
@@ -32,6 +33,26 @@ extension ContainerRuntime {
         } catch {
             await shielded { await self.deleteLease(id, collecting: true) }
             throw error
+        }
+    }
+
+    /// Runs `body` under a lease that stays until it expires if `body` is interrupted, and that the next call with the same
+    /// reference takes over.
+    func withResumableLease<R: Sendable>(for reference: String, _ body: (String) async throws -> R) async throws -> R {
+        let id = "stellar-push-" + ContentDigest.sha256(Array(reference.utf8)).hexadecimal.prefix(32)
+        return try await writing.withLock(id) {
+            var request = ContainerdLeasesCreateRequest()
+            request.id = id
+            request.labels = [ContentLabels.expiry: Date(timeIntervalSinceNow: Self.leaseLifetime).formatted(.iso8601)]
+            do { try await createLease(request, for: reference) } catch  where says(error, .alreadyExists) {}
+            do {
+                let result = try await body(id)
+                await shielded { await self.deleteLease(id, collecting: false) }
+                return result
+            } catch  where !isInterruption(error) {
+                await shielded { await self.deleteLease(id, collecting: true) }
+                throw error
+            }
         }
     }
 
@@ -88,3 +109,6 @@ extension ContainerRuntime {
         return abandoned
     }
 }
+
+/// Whether a push failed because its client went away, and not because of the image or the node.
+func isInterruption(_ error: any Error) -> Bool { Task.isCancelled || (error as? ImageError)?.kind == .interrupted }

@@ -19,18 +19,15 @@ package struct PullSchedule: Sendable {
     private let count: Int
     private let parallel: Int
     private var nextDownload = 0
-    private var nextUnpack: Int
+    private var nextUnpack = 0
     private var downloading = 0
     private var isUnpacking = false
     private var downloaded: Set<Int> = []
 
-    /// - Parameters:
-    ///   - layers: the number of layers, bottom first.
-    ///   - isUnpacked: the snapshotter has the image already, so no layer is unpacked.
-    package init(layers: Int, isUnpacked: Bool, parallel: Int = PullSchedule.parallelDownloads) {
+    /// - Parameter layers: the number of layers.
+    package init(layers: Int, parallel: Int = PullSchedule.parallelDownloads) {
         count = layers
         self.parallel = parallel
-        nextUnpack = isUnpacked ? layers : 0
     }
 
     package var isDone: Bool { downloaded.count == count && nextUnpack == count && !isUnpacking }

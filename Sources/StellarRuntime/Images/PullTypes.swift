@@ -1,18 +1,20 @@
 /// The options of a pull.
-package struct PullOptions: Sendable, Hashable {
-    /// The platform to choose from an index; nil for this machine's.
-    package var platform: Platform?
+package struct PullOptions: Sendable {
+    /// The acceptable platforms, best first.
+    package var platforms: [Platform]
     /// The snapshotter that unpacks the layers.
     package var snapshotter: String
     /// The registry's configuration files.
     package var registry: RegistryOptions
+    /// The nodes to ask before the registry.
+    package var peers: (any ImagePeers)?
 
     package init(
-        platform: Platform? = nil,
+        platforms: [Platform] = [.current],
         snapshotter: String = ContainerRuntime.defaultSnapshotter,
         registry: RegistryOptions = RegistryOptions()
     ) {
-        self.platform = platform
+        self.platforms = platforms
         self.snapshotter = snapshotter
         self.registry = registry
     }

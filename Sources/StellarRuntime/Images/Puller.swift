@@ -5,15 +5,21 @@ import StellarRPC
 /// One pull, from the resolved name to the unpacked image, under one lease of containerd.
 struct Puller: Sendable {
     let store: ContentStore
-    let session: RegistrySession
-    let platform: Platform
-    let unpacker: Unpacker
-    let report: @Sendable (PullProgress) -> Void
+    let reference: ImageReference
+    /// The registry or the pushing client; nil if only other nodes have the image.
+    let origin: (any ContentSource)?
+    let options: PullOptions
+    var report: @Sendable (PullProgress) -> Void = { _ in }
+    /// Whether the image may reuse the blobs of any app's images.
+    var isTrusted = false
+    /// See ``Ingest/isResumable``.
+    var isResumable = false
 
-    private var name: String { session.reference.description }
+    private var name: String { reference.description }
+    private var unpacker: Unpacker { Unpacker(store: store, snapshotter: options.snapshotter, name: name) }
 
-    /// Fetches and unpacks the image of `target`.
-    func pull(_ target: Descriptor) async throws {
+    /// Fetches and unpacks the image of `target`, and returns its platform.
+    func pull(_ target: Descriptor) async throws -> Platform {
         let (descriptor, manifest) = try await manifest(of: target)
         let configuration = try await configuration(of: manifest)
         let chain = ChainID.chain(configuration.diffIDs)
@@ -25,6 +31,7 @@ struct Puller: Sendable {
                 on: manifest.configuration.digest
             )
         }
+        return configuration.platform
     }
 
     private func note(_ kind: PullProgress.Kind, _ part: Descriptor, _ state: PullProgress.State, _ offset: Int64 = 0) {
@@ -51,24 +58,21 @@ struct Puller: Sendable {
             case .manifest(let manifest): return (descriptor, manifest)
             case .index(let index):
                 try await store.setLabels(ContentLabels.children(of: index), on: descriptor.digest)
-                descriptor = try index.required(for: platform, name: name)
+                let platform = options.platforms.first { index.best(for: $0) != nil } ?? options.platforms.first
+                descriptor = try index.required(for: platform ?? .current, name: name)
             }
         }
         throw ImageIndex.tooDeep(name)
     }
 
     private func document(_ descriptor: Descriptor, as kind: PullProgress.Kind) async throws -> Data {
-        try await small(descriptor, kind, limit: ManifestDocument.maximumSize) {
-            try await session.manifest(descriptor)
-        }
+        try await small(descriptor, kind, limit: ManifestDocument.maximumSize)
     }
 
     private func configuration(of manifest: ImageManifest) async throws -> ImageConfiguration {
         let descriptor = manifest.configuration
         let limit = Int(ManifestDocument.maximumConfigurationSize)
-        let bytes = try await small(descriptor, .configuration, limit: limit) {
-            try await session.smallBlob(descriptor)
-        }
+        let bytes = try await small(descriptor, .configuration, limit: limit)
         let configuration = try ImageConfiguration(parsing: bytes, name: name)
         guard configuration.diffIDs.count == manifest.layers.count else {
             throw ImageError(
@@ -77,29 +81,19 @@ struct Puller: Sendable {
                     + "the configuration \(configuration.diffIDs.count)"
             )
         }
-        guard platform.rank(of: configuration.platform) != nil else {
-            throw ImageIndex.noVariant(name, for: platform, among: "\(configuration.platform)")
+        guard options.platforms.contains(where: { $0.rank(of: configuration.platform) != nil }) else {
+            throw ImageIndex.noVariant(
+                name,
+                for: options.platforms.first ?? .current,
+                among: "\(configuration.platform)"
+            )
         }
         return configuration
     }
 
     /// Returns the bytes of a small object; fetches it if the store does not have it.
-    private func small(
-        _ descriptor: Descriptor,
-        _ kind: PullProgress.Kind,
-        limit: Int,
-        _ fetch: () async throws -> Data
-    ) async throws -> Data {
-        var fetched: Data?
-        let outcome = try await ingest(descriptor, kind).write { offset, sink in
-            let bytes: Data
-            if let known = fetched { bytes = known } else { bytes = try await fetch() }
-            fetched = bytes
-            try await sink(bytes.dropFirst(Int(offset)))
-        }
-        if outcome == .existed { try await take(descriptor, kind) }
-        note(kind, descriptor, outcome == .existed ? .exists : .downloaded, descriptor.size)
-        if let fetched { return fetched }
+    private func small(_ descriptor: Descriptor, _ kind: PullProgress.Kind, limit: Int) async throws -> Data {
+        try await fetch(descriptor, kind)
         guard let bytes = try await store.read(descriptor.digest, limit: limit) else {
             throw ImageError(
                 .unavailable,
@@ -109,21 +103,69 @@ struct Puller: Sendable {
         return bytes
     }
 
+    // MARK: Blobs
+
+    /// Brings a blob into the content store and under the lease, unless it is there already.
+    ///
+    /// - Parameter number: the blob's place in `order`.
+    private func fetch(
+        _ descriptor: Descriptor,
+        _ kind: PullProgress.Kind,
+        number: Int = 0,
+        in order: LayerOrder = LayerOrder()
+    ) async throws {
+        defer { order.rest(number) }
+        func attempt(_ source: (any ContentSource)?) async throws {
+            let outcome = try await ingest(descriptor, kind).write(
+                from: { offset, sink in
+                    guard let source else { throw ImageError.notOnAnyNode(reference) }
+                    try await source.read(descriptor, from: offset, idle: { order.rest(number) }) { bytes in
+                        try await order.turn(of: number)
+                        try await sink(bytes)
+                    }
+                },
+                waiting: { note(kind, descriptor, .waiting) },
+                progress: { note(kind, descriptor, .downloading, $0) }
+            )
+            if outcome == .existed {
+                if try await !isAvailable(descriptor) { try await verify(descriptor, at: source) }
+                try await take(descriptor, kind)
+            }
+            note(kind, descriptor, outcome == .existed ? .exists : .downloaded, descriptor.size)
+        }
+        guard let peers = options.peers, try await !isAvailable(descriptor) else { return try await attempt(origin) }
+        try await peers.fetch(descriptor, origin: origin, attempt: attempt)
+    }
+
+    private func isAvailable(_ descriptor: Descriptor) async throws -> Bool {
+        try await store.runtime.hasBlob(descriptor.digest, for: isTrusted ? nil : reference.domain)
+    }
+
+    /// Makes a source prove that it has a blob that this node holds only for other apps.
+    private func verify(_ descriptor: Descriptor, at source: (any ContentSource)?) async throws {
+        guard let source else { throw ImageError.notOnAnyNode(reference) }
+        var hasher: ContentHasher? = ContentHasher(descriptor.digest.algorithm)
+        try await source.read(descriptor, from: 0, idle: {}) { hasher?.update($0) }
+        guard hasher.take()?.finish() == descriptor.digest else {
+            throw ImageError(.corrupt, "blob \(descriptor.digest) of image \(name) is corrupt: it has another digest")
+        }
+    }
+
     private func ingest(_ descriptor: Descriptor, _ kind: PullProgress.Kind) -> Ingest {
         let prefix = kind == .configuration ? "config" : kind.rawValue
-        let reference = session.reference
         return Ingest(
             store: store,
             descriptor: descriptor,
             reference: "\(prefix)-\(descriptor.digest)",
             labels: [ContentLabels.source(of: reference.domain): reference.path],
-            name: "\(kind.rawValue) \(descriptor.digest) of image \(name)"
+            name: "\(kind.rawValue) \(descriptor.digest) of image \(name)",
+            isResumable: isResumable
         )
     }
 
     /// Uses content that the store has already, after a check of its size.
     private func take(_ descriptor: Descriptor, _ kind: PullProgress.Kind) async throws {
-        let (digest, reference) = (descriptor.digest, session.reference)
+        let digest = descriptor.digest
         let size = try await store.addSource(registry: reference.domain, repository: reference.path, to: digest)
         guard let size, size != descriptor.size else { return }
         throw ImageError(
@@ -135,9 +177,7 @@ struct Puller: Sendable {
     // MARK: Layers
 
     private func layers(_ layers: [Descriptor], diffIDs: [ContentDigest], chain: [ContentDigest]) async throws {
-        let isUnpacked: Bool
-        if let top = chain.last { isUnpacked = try await unpacker.has(top) } else { isUnpacked = true }
-        var schedule = PullSchedule(layers: layers.count, isUnpacked: isUnpacked)
+        var schedule = PullSchedule(layers: layers.count)
         let order = LayerOrder()
         for layer in layers { note(.layer, layer, .waiting) }
         try await withThrowingTaskGroup(of: PullSchedule.Event.self) { group in
@@ -146,8 +186,7 @@ struct Puller: Sendable {
                     switch action {
                     case .download(let number):
                         group.addTask {
-                            try await download(layers[number], number, order)
-                            if isUnpacked { note(.layer, layers[number], .done, layers[number].size) }
+                            try await fetch(layers[number], .layer, number: number, in: order)
                             return .downloaded(number)
                         }
                     case .unpack(let number):
@@ -163,21 +202,5 @@ struct Puller: Sendable {
             begin(schedule.start())
             while let event = try await group.next() { begin(schedule.handle(event)) }
         }
-    }
-
-    private func download(_ layer: Descriptor, _ number: Int, _ order: LayerOrder) async throws {
-        defer { order.rest(number) }
-        let outcome = try await ingest(layer, .layer).write(
-            from: { offset, sink in
-                try await session.blob(layer, from: offset, idle: { order.rest(number) }) { bytes in
-                    try await order.turn(of: number)
-                    try await sink(bytes)
-                }
-            },
-            waiting: { note(.layer, layer, .waiting) },
-            progress: { note(.layer, layer, .downloading, $0) }
-        )
-        if outcome == .existed { try await take(layer, .layer) }
-        note(.layer, layer, outcome == .existed ? .exists : .downloaded, layer.size)
     }
 }

@@ -55,11 +55,11 @@ struct Unpacker: Sendable {
         try await store.runtime.unpacking.withLock("\(snapshotter) \(target)") {
             for _ in 0..<Self.attempts {
                 try Task.checkCancellation()
-                if try await has(target) { return }
-                if try await make(target, on: parent, from: layer, diffID: diffID) {
-                    try await store.setLabels([ContentLabels.uncompressed: diffID.description], on: layer.digest)
-                    return
-                }
+                // An existing snapshot counts only if this layer is known to unpack to it. Otherwise a configuration could
+                // name the layers of another app's image, and get their files.
+                let exists = try await has(target)
+                if exists, try await isVerified(layer, diffID: diffID) { return }
+                if try await make(target, on: parent, from: layer, diffID: diffID, evenIfItExists: exists) { return }
             }
             throw ImageError(
                 .unavailable,
@@ -68,16 +68,22 @@ struct Unpacker: Sendable {
         }
     }
 
+    private func isVerified(_ layer: Descriptor, diffID: ContentDigest) async throws -> Bool {
+        if layer.digest == diffID { return true }
+        return try await store.info(layer.digest)?.labels[ContentLabels.uncompressed] == diffID.description
+    }
+
     /// - Returns: false if the snapshotter reports that the target exists.
     private func make(
         _ target: ContentDigest,
         on parent: ContentDigest?,
         from layer: Descriptor,
-        diffID: ContentDigest
+        diffID: ContentDigest,
+        evenIfItExists: Bool
     ) async throws -> Bool {
         let thing = "layer \(layer.digest) of image \(name)"
         let key = "extract-\(UUID().uuidString.lowercased()) \(target)"
-        let labels = [ContentLabels.snapshotReference: target.description]
+        let labels = evenIfItExists ? [:] : [ContentLabels.snapshotReference: target.description]
         var prepare = ContainerdSnapshotsPrepareSnapshotRequest()
         prepare.snapshotter = snapshotter
         prepare.key = key
@@ -104,6 +110,7 @@ struct Unpacker: Sendable {
                     "\(thing) is corrupt: the configuration says it unpacks to \(diffID), it is \(applied)"
                 )
             }
+            try await store.setLabels([ContentLabels.uncompressed: diffID.description], on: layer.digest)
             try await SnapshotFlush.flush(mounts, name: thing)
             var commit = ContainerdSnapshotsCommitSnapshotRequest()
             commit.snapshotter = snapshotter

@@ -1,3 +1,4 @@
+package import StellarCore
 package import StellarRPC
 
 /// A failure with an image; its message names the image and the fix.
@@ -18,6 +19,8 @@ package struct ImageError: Error, Sendable, Hashable, CustomStringConvertible {
         case unsupported
         /// The image exceeds a limit.
         case tooLarge
+        /// The client that pushes the image has disconnected or stalled.
+        case interrupted
     }
 
     package let kind: Kind
@@ -26,6 +29,10 @@ package struct ImageError: Error, Sendable, Hashable, CustomStringConvertible {
     package init(_ kind: Kind, _ message: String) {
         self.kind = kind
         self.message = message
+    }
+
+    package static func notOnAnyNode(_ reference: ImageReference) -> Self {
+        Self(.notFound, "no reachable node has the image \(reference); push it again, or start a node that has it")
     }
 
     package var description: String { message }
@@ -40,6 +47,7 @@ package struct ImageError: Error, Sendable, Hashable, CustomStringConvertible {
         case .corrupt: .dataLoss
         case .unsupported: .failedPrecondition
         case .tooLarge: .resourceExhausted
+        case .interrupted: .aborted
         }
     }
 

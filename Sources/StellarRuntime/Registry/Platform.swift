@@ -1,3 +1,5 @@
+import StellarCore
+
 /// The platform of a binary, in the terms of an image index: operating system, CPU architecture (Go's names) and
 /// variant.
 package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
@@ -40,6 +42,13 @@ package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
             self.architecture = other
             self.variant = variant == "" ? nil : variant
         }
+    }
+
+    /// Parses `OS/ARCHITECTURE` or `OS/ARCHITECTURE/VARIANT`.
+    package init?(_ description: String) {
+        let parts = description.pathParts
+        guard (2...3).contains(parts.count) else { return nil }
+        self.init(os: parts[0], architecture: parts[1], variant: parts.dropFirst(2).first)
     }
 
     package init(from decoder: any Decoder) throws {

@@ -10,7 +10,8 @@ actor RegistryAuthority {
     private let registry: String
     private let configs: [DockerConfig]
     private let lookedIn: [String]
-    private let scope: String
+    private let logins: [String: Credentials]
+    private var scope: String?
     private let environment: [String: String]
     private let http: CurlClient
     private var headers: [String: String] = [:]
@@ -37,6 +38,7 @@ actor RegistryAuthority {
         reference: ImageReference,
         configs: [DockerConfig],
         lookedIn: [String],
+        logins: [String: Credentials] = [:],
         environment: [String: String],
         http: CurlClient
     ) {
@@ -44,9 +46,13 @@ actor RegistryAuthority {
         scope = "repository:\(reference.path):pull"
         self.configs = configs
         self.lookedIn = lookedIn
+        self.logins = logins
         self.environment = environment
         self.http = http
     }
+
+    /// Makes later tokens prove the credentials only, without asking for access to a repository.
+    func dropScope() { scope = nil }
 
     /// The `Authorization` header for `endpoint`; nil until the server has required one.
     func header(for endpoint: RegistryEndpoint) -> String? {
@@ -90,12 +96,13 @@ actor RegistryAuthority {
             return "\(registry) led there, which is encrypted, and \(host) is not, so it got no password"
         }
         let found = found[host] ?? Found()
-        if found.credentials != .none { return "it does not accept the credentials of \(found.giver)" }
-        if !found.failures.isEmpty { return found.failures.joined(separator: "; ") }
+        let advice = "run 'sctl registry login \(host)'"
+        if found.credentials != .none { return "it does not accept the credentials of \(found.giver); \(advice)" }
+        if !found.failures.isEmpty { return (found.failures + [advice]).joined(separator: "; ") }
         let places = lookedIn + found.empty.map { "'\($0)'" }
         return "there are no credentials for \(host) (looked in "
             + (places.isEmpty ? "no file" : places.joined(separator: ", "))
-            + "); run 'docker login \(host)' or add them there"
+            + "); \(advice)"
     }
 
     private func host(of endpoint: RegistryEndpoint) -> String {
@@ -108,8 +115,8 @@ actor RegistryAuthority {
         if endpoint.isUnprotected { return .none }
         let host = host(of: endpoint)
         if let known = found[host] { return known.credentials }
-        var found = Found()
-        search: for config in configs {
+        var found = Found(credentials: logins[host] ?? .none, giver: "sctl registry login")
+        search: for config in configs where found.credentials == .none {
             for source in try config.sources(for: host) {
                 switch source {
                 case .entry(let credentials):
@@ -162,7 +169,7 @@ actor RegistryAuthority {
         }
         var query: [(String, String)] = []
         if let service = challenge.parameters["service"] { query.append(("service", service)) }
-        query.append(("scope", challenge.parameters["scope"] ?? scope))
+        if let scope = challenge.parameters["scope"] ?? scope { query.append(("scope", scope)) }
         let secrets = Self.secrets(credentials, for: server, of: endpoint.base)
         var request = HTTPRequest(.get, server.text, timeouts: template.timeouts)
         request.allowsLocalAddresses = endpoint.isConfigured

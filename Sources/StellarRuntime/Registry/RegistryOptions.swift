@@ -7,6 +7,8 @@ package struct RegistryOptions: Sendable, Hashable {
     package var dockerConfigs: [String]?
     /// Registries (`host` or `host:port`) without TLS, in addition to loopback.
     package var plainHTTP: Set<String>
+    /// The cluster's credentials, by `host` or `host:port`. They take precedence over docker's.
+    package var logins: [String: Credentials] = [:]
 
     package init(
         hostsDirectories: [String] = ["/etc/containerd/certs.d", "/etc/docker/certs.d"],

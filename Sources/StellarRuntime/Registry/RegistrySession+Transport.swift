@@ -60,7 +60,7 @@ extension RegistrySession {
         var weight: Int
     }
 
-    private static func explain(_ failure: HTTPFailure, _ endpoint: RegistryEndpoint, _ what: String) -> String {
+    static func explain(_ failure: HTTPFailure, _ endpoint: RegistryEndpoint, _ what: String) -> String {
         let place = "\(what): registry \(endpoint.authority)"
         switch failure.kind {
         case .unresolved: return "\(place) has no address: \(failure); check the name and the node's DNS"
@@ -201,7 +201,8 @@ extension RegistrySession {
         _ path: String,
         headers: [HTTPHeader]
     ) throws(ImageError) -> HTTPRequest {
-        var url = "\(endpoint.base)/\(reference.path)/\(path)"
+        // The empty path is the root of the API.
+        var url = path.isEmpty ? "\(endpoint.base)/" : "\(endpoint.base)/\(reference.path)/\(path)"
         if let namespace = endpoint.namespace { url += "?ns=\(namespace)" }
         return HTTPRequest(
             method,

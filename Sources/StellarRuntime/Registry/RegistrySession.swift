@@ -37,6 +37,7 @@ package struct RegistrySession: Sendable {
             reference: reference,
             configs: try RegistryFiles.dockerConfigs(paths),
             lookedIn: paths,
+            logins: options.logins,
             environment: environment,
             http: http
         )
@@ -70,6 +71,19 @@ package struct RegistrySession: Sendable {
                 }
                 return found
             }
+        }
+    }
+
+    /// Checks that the registry itself accepts the credentials (OCI distribution specification, "Determining Support").
+    package func checkLogin() async throws {
+        guard let registry = endpoints.last else { return }
+        await authority.dropScope()
+        do {
+            try await request(registry, .get, "") { _, _ in }
+        } catch let error as ImageError where error.kind == .unauthorized {
+            throw ImageError(.unauthorized, "registry \(registry.authority) does not accept this user and password")
+        } catch let failure as HTTPFailure {
+            throw ImageError(.unavailable, Self.explain(failure, registry, "cannot log in"))
         }
     }
 

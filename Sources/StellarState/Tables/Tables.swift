@@ -15,7 +15,7 @@ package enum Tables {
     package static let all: [TableLayout] = [
         apps.layout, rollouts.layout, confirmed.layout, placements.layout, history.layout, files.layout,
         pendingCommands(of: Never.self).layout,
-        secrets.layout, secretValues.layout, secretSalts.layout,
+        secrets.layout, secretValues.layout, secretSalts.layout, pushedImages.layout, registryLogins.layout,
         nodeInfo.layout, nodeNetwork.layout, nodeProxy.layout, nodeSchedule.layout, nodeTrouble.layout,
         replicas.layout, jobRuns.layout,
         volumeClaims.layout, volumes.layout, volumeTrash.layout, volumeDisks.layout,
@@ -89,6 +89,24 @@ package enum Tables {
     private static func secretTable<Key, Value>(_ prefix: String, codec: TableCodec<Value>) -> Table<Key, Value> {
         Table("secrets", bucket: StoreBucket.secrets, prefix: prefix, codec: codec, restore: .addMissing)
     }
+
+    // MARK: Images
+
+    /// The images that were pushed to the cluster, by their full name and tag. Not restored, because a backup has no layers.
+    package static let pushedImages = Table<String, PushedImage>(
+        "pushed images",
+        bucket: StoreBucket.images,
+        prefix: "pushed/",
+        codec: .json
+    )
+    /// By the registry's host and port.
+    package static let registryLogins = Table<String, RegistryLogin>(
+        "registry credentials",
+        bucket: StoreBucket.images,
+        prefix: "logins/",
+        codec: .json,
+        restore: .addMissing
+    )
 
     // MARK: Nodes
 

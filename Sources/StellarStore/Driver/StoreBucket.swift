@@ -15,6 +15,8 @@ package enum StoreBucket {
     package static let files = "stellar.v1.files"
     /// The secrets of apps.
     package static let secrets = "stellar.v1.secrets"
+    /// The tags of pushed images, and the credentials of registries.
+    package static let images = "stellar.v1.images"
     package static let network = "stellar.v1.services.network"
     package static let nameserver = "stellar.v1.services.nameserver"
     /// The certificates of the proxies, encrypted.

@@ -17,7 +17,7 @@ struct VerbTests {
             (["apps", "restart", "example"], #"Restart: name: "example""#, ""),
             (["node", "containers", "delete", "a.b.0"], #"DeleteContainer: id: "a.b.0""#, "a.b.0 deleted\n"),
             (["node", "containers", "restart", "a.b.0"], #"RestartContainer: id: "a.b.0""#, "a.b.0 restarted\n"),
-            (["images", "delete", "r/x:1"], #"DeleteImage: id: "r/x:1""#, "r/x:1 deleted\n"),
+            (["images", "delete", "r/x:1"], #"Delete: name: "r/x:1""#, "r/x:1 deleted\n"),
             (
                 ["nameserver", "delete", "db.stellar", "-t", "txt"], #"Delete: type: TXT name: "db.stellar""#,
                 "removed db.stellar (txt)\n"
@@ -36,7 +36,7 @@ struct VerbTests {
                 daemon.accepts(StellarMethods.Application.restart, ApplicationRestartRequest.self),
                 daemon.accepts(StellarMethods.Node.deleteContainer, RuntimeDeleteContainerRequest.self),
                 daemon.accepts(StellarMethods.Node.restartContainer, RuntimeRestartContainerRequest.self),
-                daemon.accepts(StellarMethods.Node.deleteImage, RuntimeDeleteImageRequest.self),
+                daemon.accepts(StellarMethods.Images.delete, ImagesDeleteRequest.self),
                 daemon.accepts(StellarMethods.Nameserver.create, NameserverCreateRequest.self),
                 daemon.accepts(StellarMethods.Nameserver.delete, NameserverDeleteRequest.self),
             ]
@@ -121,11 +121,11 @@ struct VerbTests {
                         ]
                     }
                 },
-                daemon.unary(StellarMethods.Node.images) { (_: RuntimeImagesRequest) in
-                    RuntimeImagesResponse.with {
+                daemon.unary(StellarMethods.Images.list) { (_: Google_Protobuf_Empty) in
+                    ImagesListResponse.with {
                         $0.images = [
                             .with {
-                                $0.id = "r/x:1"; $0.size = 12_000_000
+                                $0.name = "r/x:1"; $0.nodes = ["a", "b"]; $0.size = 12_000_000
                             }
                         ]
                     }
@@ -155,7 +155,7 @@ struct VerbTests {
 
             transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "images", "list") == .ok)
-            #expect(transcript.out.hasSuffix("12 MB\n"))
+            #expect(transcript.out.contains(/12 MB +a, b +-\n$/))
 
             transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "version") == .ok)

@@ -4,7 +4,7 @@ import Testing
 
 struct PullScheduleTests {
     @Test func layersDownloadThreeAtATimeAndUnpackInOrder() {
-        var schedule = PullSchedule(layers: 5, isUnpacked: false)
+        var schedule = PullSchedule(layers: 5)
         #expect(schedule.start() == [.download(0), .download(1), .download(2)])
         #expect(schedule.handle(.downloaded(1)) == [.download(3)])
         #expect(schedule.handle(.downloaded(0)) == [.download(4), .unpack(0)])
@@ -24,8 +24,7 @@ struct PullScheduleTests {
     func everyOrderOfEventsEnds(_ seed: UInt64) {
         var generator = SplitMix64(seed: seed)
         let layers = Int.random(in: 0...12, using: &generator)
-        let isUnpacked = Bool.random(using: &generator)
-        var schedule = PullSchedule(layers: layers, isUnpacked: isUnpacked)
+        var schedule = PullSchedule(layers: layers)
         var open = schedule.start()
         var unpacked: [Int] = []
         while !open.isEmpty {
@@ -41,7 +40,7 @@ struct PullScheduleTests {
             }
         }
         #expect(schedule.isDone)
-        #expect(unpacked == (isUnpacked ? [] : Array(0..<layers)))
+        #expect(unpacked == Array(0..<layers))
     }
 
     @Test func sourcesAreSortedAndWithinTheLimit() {

@@ -344,7 +344,9 @@ struct RegistrySessionTests {
             host.update { $0 = fake.host }
             let error = await #expect(throws: ImageError.self) { try await session(fake.host).resolve() }
             #expect(error?.kind == .unauthorized)
-            #expect(error?.message.contains("team/app:1") == true && error?.message.contains("docker login") == true)
+            #expect(
+                error?.message.contains("team/app:1") == true && error?.message.contains("sctl registry login") == true
+            )
             #expect(fake.requests.count < 8)
         }
     }

@@ -1,0 +1,18 @@
+import FoundationEssentials
+import StellarAPI
+
+@testable import StellarCLI
+
+/// The parts of the input between NUL bytes are the files of an image archive. The input is also a part of a pushed blob.
+@Sendable func fuzzArchive(_ input: [UInt8]) {
+    let paths = ["manifest.json", "config.json", "layer.tar", "index.json", "blobs/sha256/a"]
+    let parts = input.split(separator: 0, omittingEmptySubsequences: false).map { Data($0) }
+    if let archive = try? ImageArchive(files: Dictionary(uniqueKeysWithValues: zip(paths, parts))), parts.count < 4 {
+        require((try? archive.blob(archive.digest, size: archive.size)) != nil, "a Docker archive gets a manifest")
+    }
+    var request = ImagesPushRequest(id: 1, chunk: Data(input))
+    require(request.chunk == Data(input), "a chunk survives its compression")
+    request.data = Data(input)
+    request.compressed = true
+    require(request.chunk?.count ?? 0 <= ImagesPushRequest.maximumChunk, "a chunk stays within its limit")
+}

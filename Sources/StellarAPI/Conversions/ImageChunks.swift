@@ -1,0 +1,30 @@
+import CZlib
+package import StellarPlatform
+
+extension ImagesPushRequest {
+    /// The most uncompressed bytes in one message.
+    package static let maximumChunk = 256 << 10
+
+    /// Creates the message for a part of a blob. The bytes are compressed if that saves at least a tenth.
+    package init(id: UInt32, chunk: Data) {
+        self.init()
+        self.id = id
+        let bytes = Array(chunk)
+        var output = [UInt8](repeating: 0, count: bytes.count * 9 / 10)
+        var length = uLongf(output.count)
+        // A sample shows at little cost that a layer is already compressed.
+        var sampleLength = uLongf(min(output.count, 3900))
+        compressed =
+            compress2(&output, &sampleLength, bytes, uLong(min(bytes.count, 4096)), Z_BEST_SPEED) == Z_OK
+            && compress2(&output, &length, bytes, uLong(bytes.count), Z_BEST_SPEED) == Z_OK
+        data = compressed ? Data(output[..<Int(length)]) : chunk
+    }
+
+    /// The uncompressed bytes; nil if they are malformed or exceed ``maximumChunk``.
+    package var chunk: Data? {
+        guard compressed else { return data.count <= Self.maximumChunk ? data : nil }
+        var output = [UInt8](repeating: 0, count: Self.maximumChunk)
+        var length = uLongf(output.count)
+        return uncompress(&output, &length, Array(data), uLong(data.count)) == Z_OK ? Data(output[..<Int(length)]) : nil
+    }
+}

@@ -1,0 +1,35 @@
+import StellarCore
+import StellarPlatform
+
+/// Another program on this machine.
+struct Program {
+    /// A name to look up in `PATH`, or a path.
+    let name: String
+
+    init(_ name: String) { self.name = name }
+
+    var isInstalled: Bool {
+        let directories = (environmentVariable("PATH") ?? "").split(separator: ":")
+        let paths: [String] = name.hasSlash ? [name] : directories.map { "\($0)/\(name)" }
+        return paths.contains { (path: String) in access(path, X_OK) == 0 }
+    }
+
+    /// Runs the program without input, and waits for it. Its output goes to stderr, because stdout is for results.
+    ///
+    /// - Returns: whether it exited with status 0.
+    func run(_ arguments: [String], isQuiet: Bool = false) throws -> Bool {
+        var actions = makeSpawnActions()
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
+        if isQuiet { posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0) }
+        posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO)
+        let words = ([name] + arguments).map { strdup($0) }
+        defer { for word in words { free(word) } }
+        var pid = pid_t()
+        let error = posix_spawnp(&pid, name, &actions, nil, words + [nil], environ)
+        guard error == 0 else { throw Failure("cannot run \(name): \(String(cString: strerror(error)))") }
+        var status: CInt = -1
+        while waitpid(pid, &status, 0) < 0 && errno == EINTR {}
+        return status == 0
+    }
+}

@@ -1,0 +1,67 @@
+import StellarCore
+import StellarPlatform
+
+/// The user's Docker, Podman or Buildah.
+struct ImageTool {
+    private let program: Program
+    private var isBuildah: Bool { program.name.hasSuffix("buildah") }
+
+    /// The installed tools, in order of preference. `STELLAR_BUILDER` selects one.
+    private static func installed() throws -> [Self] {
+        let names = environmentVariable("STELLAR_BUILDER").map { [$0] } ?? ["docker", "podman", "buildah"]
+        let tools = names.map(Program.init).filter(\.isInstalled).map(Self.init)
+        guard tools.isEmpty else { return tools }
+        guard names.count > 1 else { throw Failure("STELLAR_BUILDER is \(quoted(names[0])), which is not installed") }
+        throw Failure(
+            "this needs Docker, Podman or Buildah on this machine; install one, for example with: apt install buildah"
+        )
+    }
+
+    /// The first tool that works. Docker, for example, is often installed without a running daemon.
+    static func forBuilding() throws -> Self {
+        let tools = try installed()
+        return try tools.first { try tools.count == 1 || $0.program.run(["info"], isQuiet: true) } ?? tools[0]
+    }
+
+    /// The first tool that has an image.
+    static func having(_ image: String) throws -> Self {
+        let tools = try installed()
+        for tool in tools {
+            let inspect = tool.isBuildah ? ["inspect", "--type", "image"] : ["image", "inspect"]
+            if try tool.program.run(inspect + [image], isQuiet: true) { return tool }
+        }
+        let names = tools.map(\.program.name).joined(separator: " or ")
+        throw Failure("\(quoted(image)) is neither a file nor an image of \(names) on this machine", status: .notFound)
+    }
+
+    /// Builds an image. The tool's output goes to stderr.
+    ///
+    /// - Parameter build: has an absolute path or a URL as its context.
+    func build(_ build: ImageBuild, as tag: String, platform: String) throws {
+        var arguments = ["build", "--platform=\(platform)", "--tag=\(tag)"]
+        // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
+        if !program.name.hasSuffix("docker") { arguments += ["--layers", "--format=docker"] }
+        if let file = build.dockerfile {
+            let isRelative = build.context.isAbsolutePath && !file.isAbsolutePath
+            arguments.append("--file=" + (isRelative ? "\(build.context)/\(file)" : file))
+        }
+        if let target = build.target { arguments.append("--target=\(target)") }
+        arguments += build.args.map { "--build-arg=\($0)" }
+        // Docker's attestations differ in every build, so an unchanged image would get a new digest.
+        setenv("BUILDX_NO_DEFAULT_ATTESTATIONS", "1", 1)
+        guard try program.run(arguments + ["--", build.context]) else {
+            throw Failure("\(program.name) could not build \(build.context); nothing was deployed")
+        }
+    }
+
+    /// Exports an image, with uncompressed layers. Compressing all of them would take longer than sending the new ones.
+    func export(_ image: String) throws -> ImageArchive {
+        try withTemporaryDirectory { directory in
+            let path = "\(directory)/image.tar"
+            let arguments =
+                isBuildah ? ["push", "--quiet", image, "docker-archive:\(path)"] : ["save", "-o", path, image]
+            guard try program.run(arguments) else { throw Failure("\(program.name) could not export \(image)") }
+            return try ImageArchive.open(path)
+        }
+    }
+}

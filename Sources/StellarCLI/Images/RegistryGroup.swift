@@ -1,0 +1,81 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+import SwiftProtobuf
+
+struct RegistryGroup: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "registry",
+        abstract: "Log the cluster in to private image registries.",
+        subcommands: [RegistryLogin.self, RegistryLogout.self, RegistryList.self]
+    )
+}
+
+struct RegistryLogin: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "login",
+        abstract: "Check a registry's credentials, and store them for all nodes.",
+        usage: "sctl [global options] registry login <registry> --username <user>",
+        discussion: """
+            Examples:
+              sctl registry login ghcr.io -u alice                 type the password or token at a prompt
+              echo "$TOKEN" | sctl registry login ghcr.io -u ci    read it from stdin
+
+            Anyone who may deploy can then run the images that these credentials can read, so use a read-only token.
+            """
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    @Argument(help: ArgumentHelp("The registry's host, such as ghcr.io or docker.io.", valueName: "registry"))
+    var registry: String
+
+    @Option(name: [.long, .customShort("u")], help: ArgumentHelp("The user's name.", valueName: "user"))
+    var username: String
+
+    func run() async throws {
+        var request = ImagesLoginRequest()
+        request.registry = registry
+        request.user = username
+        request.password = String(decoding: try console.readSecret(prompt: "Password or token"), as: UTF8.self)
+        try await withClient { try await $0.images.login(request) }
+        report(registry, "logged in", "All nodes are logged in to \(registry) as \(username)")
+    }
+}
+
+struct RegistryLogout: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "logout",
+        abstract: "Remove a registry's credentials from the cluster.",
+        usage: "sctl [global options] registry logout <registry>"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    @Argument(help: ArgumentHelp("The registry's host.", valueName: "registry"))
+    var registry: String
+
+    func run() async throws {
+        try await withClient { try await $0.images.logout(.with { $0.registry = registry }) }
+        report(registry, "logged out", "Logged out of \(registry)")
+    }
+}
+
+struct RegistryList: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "list",
+        abstract: "List the registries that the cluster is logged in to.",
+        usage: "sctl [global options] registry list"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let logins = try await withClient { try await $0.images.logins().logins }
+        guard globals.output == .table else { return console.print(logins.jsonText) }
+        var table = Table(["REGISTRY", "USER"], minimumWidth: 0)
+        for login in logins { table.add(login.registry, login.user) }
+        console.writeOut(table.text)
+    }
+}

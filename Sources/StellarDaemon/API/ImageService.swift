@@ -1,0 +1,236 @@
+import StellarAPI
+import StellarCore
+import StellarRPC
+import StellarRPCProtobuf
+import StellarRuntime
+import StellarState
+import StellarStore
+import StellarSystem
+import SwiftProtobuf
+
+/// Implements the gRPC service `stellar.services.image.v1.Images`.
+struct ImageService: Sendable {
+    /// Deleting many layers takes a while.
+    private static let removalLimit = Duration.seconds(120)
+    private static let replicationTimeout = Duration.seconds(3)
+    private static let maximumLogins = 100
+
+    var keeper: ImageKeeper
+    var permissions: Permissions
+
+    private var exchange: ImageExchange { keeper.exchange }
+    private var cluster: ClusterOperations { exchange.cluster }
+    private var store: ReplicatedStore { cluster.store }
+
+    var service: RPCService {
+        typealias Methods = StellarMethods.Images
+        return RPCService(
+            name: Methods.serviceName,
+            methods: [
+                .bidirectional(Methods.push) { (requests: RPCRequests<ImagesPushRequest>, responses, call) in
+                    var iterator = requests.makeAsyncIterator()
+                    let start = try await iterator.next()?.start ?? ImagesPushStart()
+                    call.subject = start.name
+                    let push = ImagePush(keeper: keeper, requests: requests, responses: responses)
+                    try await permissions.acting(for: call) { try await push.run(start) }
+                },
+                .unary(Methods.platforms) { (_: Google_Protobuf_Empty, _) in
+                    ImagesPlatformsResponse.with { $0.platforms = exchange.platforms.map(\.description) }
+                },
+                .unary(Methods.list) { (_: Google_Protobuf_Empty, _) in try await list() },
+                .unary(Methods.delete) { (request: ImagesDeleteRequest, _) in try await delete(request.name) },
+                .unary(Methods.prune) { (request: ImagesPruneRequest, _) in try await prune(isDryRun: request.dryRun) },
+                .unary(Methods.login) { (request: ImagesLoginRequest, _) in try await login(request) },
+                .unary(Methods.logout) { (request: ImagesLogoutRequest, _) in try await logout(request.registry) },
+                .unary(Methods.logins) { (_: Google_Protobuf_Empty, _) in
+                    var response = ImagesLoginsResponse()
+                    response.logins = store.rows(in: Tables.registryLogins).map { row in
+                        var login = ImagesLogin()
+                        login.registry = row.key
+                        login.user = row.value.user
+                        return login
+                    }
+                    return response
+                },
+            ]
+        )
+    }
+
+    // MARK: Images
+
+    private func list() async throws -> ImagesListResponse {
+        let results = await cluster.everywhere {
+            try await exchange.runtime.images().map(RuntimeImage.init)
+        } there: {
+            try await $0.images()
+        }
+        return try response(results, including: store.pushedImages)
+    }
+
+    /// Merges the nodes' images into one row for each name and digest.
+    ///
+    /// - Parameter tags: pushed images that get a row even if no node has them.
+    private func response(
+        _ results: [NodeResult<[RuntimeImage]>],
+        including tags: [ImageReference: PushedImage]
+    ) throws -> ImagesListResponse {
+        var rows: [[String]: ImagesImage] = [:]
+        for (tag, image) in tags { rows[[tag.description, image.digest]] = ImagesImage() }
+        for result in results {
+            for image in result.value ?? [] {
+                var row = rows[[image.id, image.digest]] ?? ImagesImage()
+                row.size = max(row.size, image.size)
+                row.nodes = Set(row.nodes + [result.node.id]).sorted()
+                rows[[image.id, image.digest]] = row
+            }
+        }
+        let usage = keeper.usage()
+        var response = ImagesListResponse()
+        response.missing = try ClusterService.missing(results)
+        response.images = rows.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { key, row in
+            var row = row
+            row.name = key[0]
+            row.digest = key[1]
+            row.apps = ImageReference(row.name).map { usage.users(of: $0.pinned(to: row.digest)) } ?? []
+            return row
+        }
+        return response
+    }
+
+    private func delete(_ name: String) async throws -> ImagesListResponse {
+        guard var image = ImageReference(name) else {
+            throw ClusterError(.invalidArgument, "invalid image name \(quoted(name))")
+        }
+        let pushed = store.pushedImages
+        if image.digest == nil, !image.isPushed, let shared = image.pushed(for: nil), pushed[shared] != nil {
+            image = shared
+        }
+        let users = keeper.usage().users(of: image)
+        guard users.isEmpty else {
+            let reason = "it is running, or is in the app's history for a rollback"
+            throw ClusterError(
+                .failedPrecondition,
+                "image \(image) is used by \(users.joined(separator: ", ")): \(reason)"
+            )
+        }
+        let tags = pushed.filter { $0.key == image || $0.key.pinned(to: $0.value.digest) == image }
+        var request = PeerImageRemoval()
+        request.name = image.description
+        request.dryRun = true
+        let found = await remove(request)
+        if let refusal = found.first(where: { $0.failure?.code == .failedPrecondition }) {
+            throw ClusterError(.failedPrecondition, "cannot remove \(image) from \([refusal].firstFailure() ?? "")")
+        }
+        guard !tags.isEmpty || found.contains(where: { $0.value?.isEmpty == false }) else {
+            throw ClusterError(.notFound, "image \(image) not found; use a name from sctl images list")
+        }
+        try await write(tags.keys.map { Tables.pushedImages.delete($0.description) })
+        request.dryRun = false
+        return try response(await remove(request), including: tags)
+    }
+
+    private func prune(isDryRun: Bool) async throws -> ImagesListResponse {
+        guard store.hasSynced else {
+            throw ClusterError(.unavailable, "\(cluster.own.id) has not received the cluster's state yet; try again")
+        }
+        let pushed = store.pushedImages
+        let tags = ImageRetention.prune.expired(pushed, usage: keeper.usage(), now: cluster.clock.unixSeconds)
+        var request = PeerImageRemoval()
+        request.dryRun = isDryRun
+        request.deletedTags = tags.map(\.description)
+        if !isDryRun { try await write(request.deletedTags.map(Tables.pushedImages.delete)) }
+        return try response(await remove(request), including: pushed.filter { tags.contains($0.key) })
+    }
+
+    private func remove(_ request: PeerImageRemoval) async -> [NodeResult<[RuntimeImage]>] {
+        var cluster = cluster
+        cluster.limit = Self.removalLimit
+        return await cluster.everywhere {
+            try await keeper.remove(request).map(RuntimeImage.init)
+        } withClient: {
+            try await $0.peerImages.remove(request).images
+        }
+    }
+
+    /// Writes to the store, and waits briefly for the other nodes, so that the next command can go to any of them.
+    private func write(_ changes: [StoreChange]) async throws {
+        guard !changes.isEmpty, let stamp = try await store.write(changes).map(\.stamp).max() else { return }
+        _ = await store.waitConverged(stamp, within: Self.replicationTimeout)
+    }
+
+    // MARK: Registries
+
+    private func login(_ request: ImagesLoginRequest) async throws {
+        let image = try Self.image(in: request.registry)
+        guard (1...256).contains(request.user.utf8.count), (1...16 << 10).contains(request.password.utf8.count) else {
+            throw ClusterError(.invalidArgument, "the user must have 1 to 256 bytes, and the password 1 byte to 16 KiB")
+        }
+        guard Set(store.keys(in: Tables.registryLogins) + [image.domain]).count <= Self.maximumLogins else {
+            throw ClusterError(
+                .resourceExhausted,
+                "a cluster can be logged in to at most \(Self.maximumLogins) registries"
+            )
+        }
+        var options = exchange.options(for: image.description).registry
+        options.logins[image.domain] = .basic(user: request.user, password: request.password)
+        try await exchange.runtime.checkLogin(to: image, options: options)
+        let login = RegistryLogin(user: request.user, password: request.password)
+        try await write([Tables.registryLogins.put(login, at: image.domain)])
+    }
+
+    private func logout(_ registry: String) async throws {
+        let domain = try Self.image(in: registry).domain
+        guard store.contains(domain, in: Tables.registryLogins) else {
+            throw ClusterError(.notFound, "the cluster is not logged in to \(domain); see sctl registry list")
+        }
+        try await write([Tables.registryLogins.delete(domain)])
+    }
+
+    /// The name of an arbitrary image in a registry, which has the registry's name in its standard form.
+    private static func image(in registry: String) throws -> ImageReference {
+        guard let image = ImageReference("\(registry)/any/image"), image.path == "any/image", !image.isPushed else {
+            throw ClusterError(
+                .invalidArgument,
+                "invalid registry \(quoted(registry)); use a host such as ghcr.io or docker.io"
+            )
+        }
+        return image
+    }
+}
+
+/// Implements the gRPC service `io.stellar.peer.v1.Images`, through which nodes share images.
+struct PeerImagesService: Sendable {
+    var keeper: ImageKeeper
+
+    var service: RPCService {
+        typealias Methods = StellarMethods.PeerImages
+        let exchange = keeper.exchange
+        return RPCService(
+            name: Methods.serviceName,
+            methods: [
+                .unary(Methods.find) { (blob: PeerBlob, _) in
+                    guard try await exchange.has(blob) else { throw ClusterError(.notFound, "blob not found") }
+                },
+                .unary(Methods.claim) { (claim: PeerBlobClaim, _) in
+                    guard ContentDigest(claim.digest) != nil,
+                        await exchange.cluster.nodes().contains(where: { $0.id == claim.node })
+                    else { throw ClusterError(.invalidArgument, "invalid digest or node") }
+                    return PeerBlobClaimResponse.with { $0.nodes = exchange.claim(claim) }
+                },
+                .serverStreaming(Methods.read) { (blob: PeerBlob, writer: RPCResponseWriter<PeerBlobChunk>, _) in
+                    try await exchange.send(blob) { try await writer.send($0) }
+                },
+                .unary(Methods.keep) { (request: PeerImageName, _) in
+                    guard let image = ImageReference(request.name), image.isPushed else {
+                        throw ClusterError(.invalidArgument, "invalid name of a pushed image")
+                    }
+                    try await keeper.keep(image)
+                },
+                .unary(Methods.remove) { (request: PeerImageRemoval, _) in
+                    let images = try await keeper.remove(request).map(RuntimeImage.init)
+                    return PeerImageRemovalResponse.with { $0.images = images }
+                },
+            ]
+        )
+    }
+}

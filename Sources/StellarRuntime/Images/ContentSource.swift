@@ -1,0 +1,61 @@
+package import FoundationEssentials
+import StellarCore
+
+/// Has the blobs of an image: a registry, another node, or a client that pushes the image.
+package protocol ContentSource: Sendable {
+    /// Passes a blob's bytes to `sink`, from `offset` to the end. The caller verifies the digest.
+    ///
+    /// - Parameter idle: call this before each wait for the network, so that other layers can use the time.
+    /// - Throws: ``ImageError`` if the source fails, or the error of `sink`.
+    func read(
+        _ descriptor: Descriptor,
+        from offset: Int64,
+        idle: () -> Void,
+        _ sink: (Data) async throws -> Void
+    ) async throws
+}
+
+/// The other nodes, as a source of blobs for one pull or push.
+package protocol ImagePeers: Sendable {
+    /// The manifest or index with this digest; nil if no node has it. The bytes are verified.
+    func manifest(_ digest: ContentDigest) async -> Data?
+
+    /// Calls `attempt` with one source after another, until it does not throw an ``ImageError``.
+    ///
+    /// - Parameter origin: the registry or client; nil if only nodes have the image.
+    func fetch(
+        _ descriptor: Descriptor,
+        origin: (any ContentSource)?,
+        attempt: (any ContentSource) async throws -> Void
+    ) async throws
+}
+
+extension RegistrySession: ContentSource {
+    package func read(
+        _ descriptor: Descriptor,
+        from offset: Int64,
+        idle: () -> Void,
+        _ sink: (Data) async throws -> Void
+    ) async throws {
+        switch descriptor.kind {
+        case .layer: try await blob(descriptor, from: offset, idle: idle, sink)
+        case .configuration: try await sink(try await smallBlob(descriptor).dropFirst(Int(offset)))
+        default: try await sink(try await manifest(descriptor).dropFirst(Int(offset)))
+        }
+    }
+}
+
+extension ContainerdContentInfo {
+    /// Whether an image of `domain` may use this blob without fetching it.
+    ///
+    /// A blob that came only with the images of other apps is private. Otherwise a manifest that lists its digest would be
+    /// enough to read it.
+    ///
+    /// - Parameter domain: nil for a user who may read all images.
+    func isAvailable(to domain: String?) -> Bool {
+        guard let domain else { return true }
+        let prefix = ContentLabels.source(of: "")
+        let sources = labels.keys.filter { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
+        return sources.isEmpty || sources.contains { $0 == domain || ImageReference.owner(ofDomain: $0) == nil }
+    }
+}

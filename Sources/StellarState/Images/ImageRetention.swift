@@ -1,0 +1,85 @@
+package import StellarCore
+
+/// The images that apps need, which no cleanup may remove.
+package struct ImageUsage: Sendable {
+    /// The apps that need each image. A reference without a digest stands for all images with its tag.
+    private var apps: [ImageReference: Set<String>] = [:]
+
+    package init() {}
+
+    /// Records that an app needs an image.
+    package mutating func add(_ image: String, app: String) {
+        if let reference = ImageReference(image) { apps[reference, default: []].insert(app) }
+    }
+
+    /// The needed images that were pushed to the cluster, each with its digest.
+    package var pushed: [ImageReference] { apps.keys.filter { $0.isPushed && $0.digest != nil } }
+
+    /// The apps that need an image. If `image` has no digest, the apps that need any image with its tag.
+    package func users(of image: ImageReference) -> [String] {
+        guard image.digest == nil else { return (apps[image] ?? []).union(apps[image.unpinned] ?? []).sorted() }
+        return Set(apps.filter { $0.key.unpinned == image }.values.joined()).sorted()
+    }
+}
+
+/// Decides which unused images are removed. `Docs/Images.md` describes the rules to users.
+package enum ImageRetention: Sendable {
+    /// The regular cleanup.
+    case routine
+    /// The cleanup of a node whose disk is nearly full.
+    case diskPressure
+    /// `sctl images prune`.
+    case prune
+
+    /// An image on a node that Stellar brought there, and that nothing needs.
+    package struct UnusedImage: Sendable, Hashable {
+        package var reference: ImageReference
+        /// When it arrived, in seconds since 1970.
+        package var arrivedAt: Int64
+        package var unusedFor: Duration
+
+        package init(_ reference: ImageReference, arrivedAt: Int64, unusedFor: Duration) {
+            self.reference = reference
+            self.arrivedAt = arrivedAt
+            self.unusedFor = unusedFor
+        }
+    }
+
+    /// The share of a disk in use above which ``diskPressure`` applies. The kubelet has the same threshold.
+    package static let fullDisk = 0.85
+
+    private static let day: Int64 = 24 * 3600
+    private static let imagesPerRepository = 3
+    private static let tagsPerRepository = 10
+
+    /// The images that a node should remove.
+    package func expired(_ images: [UnusedImage]) -> [ImageReference] {
+        let maximumAge: Duration =
+            switch self {
+            case .routine: .seconds(7 * Self.day)
+            // Long enough for a deploy to start the image that it has just pulled.
+            case .diskPressure: .seconds(120)
+            case .prune: .zero
+            }
+        return Dictionary(grouping: images, by: \.reference.repository).values.flatMap { versions in
+            versions.sorted { $0.arrivedAt > $1.arrivedAt }.enumerated()
+                .filter { $0.offset >= Self.imagesPerRepository || $0.element.unusedFor >= maximumAge }
+                .map(\.element.reference)
+        }
+    }
+
+    /// The tags of pushed images that the cluster should forget, after which nodes treat those images as unused.
+    ///
+    /// Disk pressure does not shorten their life, because the cluster may have the only copy.
+    ///
+    /// - Parameter now: seconds since 1970.
+    package func expired(_ tags: [ImageReference: PushedImage], usage: ImageUsage, now: Int64) -> [ImageReference] {
+        // A prune must not remove an image between its push and its deploy.
+        let maximumAge = self == .prune ? 3600 : 30 * Self.day
+        return Dictionary(grouping: tags, by: \.key.repository).values.flatMap { versions in
+            versions.sorted { ($0.value.time, $0.key.description) > ($1.value.time, $1.key.description) }.enumerated()
+                .filter { $0.offset >= Self.tagsPerRepository || $0.element.value.time < now - maximumAge }
+                .map(\.element.key).filter { usage.users(of: $0).isEmpty }
+        }
+    }
+}

@@ -1,0 +1,129 @@
+import FoundationEssentials
+import Glibc
+import StellarTestKit
+import Testing
+
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+struct ImageSharingFaultTests {
+    private static let size = 8_000_000
+
+    /// The bytes that the registry's host has sent.
+    private func registryBytes(_ cluster: StellarCluster) async throws -> Int {
+        let table = try await ChildProcess.check(
+            "nsenter",
+            ["--net=/run/netns/\(cluster.hub)", "cat", "/proc/net/dev"]
+        )
+        let fields = table.split(separator: "\n").first { $0.contains("bridge:") }?.split(separator: " ") ?? []
+        return try #require(fields.dropFirst(9).first.flatMap { Int($0) })
+    }
+
+    @Test func nodesFetchFromEachOtherAndSurviveBadPeers() async throws {
+        try await StellarCluster.with(3, containerd: .each) { cluster in
+            try await cluster.form()
+            let nodes = cluster.nodes
+            let registry = try #require(cluster.registry)
+            func publish(_ name: String) async throws -> (name: String, layer: String) {
+                let image = try await cluster.randomImage(name, bytes: Self.size)
+                return (try await image.push(to: registry, name), image.layers[1])
+            }
+            func deploy(_ image: String, on targets: [StellarCluster.Node]) async throws {
+                let result = try await targets[0].deployIdle("app", image: image, on: targets)
+                try #require(result.status == 0, "\(result)")
+                #expect(try await nodes[0].sctl("exec", "app", "--", "stat", "-c", "%s", "/data") == "\(Self.size)\n")
+            }
+
+            let shared = try await publish("shared")
+            let before = try await registryBytes(cluster)
+            try await deploy(shared.name, on: nodes)
+            // Three separate pulls would take 30 MB.
+            #expect((Self.size..<2 * Self.size).contains(try await registryBytes(cluster) - before))
+
+            let wrong = try await publish("wrong")
+            try await nodes[0].sctl("images", "pull", wrong.name)
+            let damage = "printf wrong | dd of=\(nodes[0].path(ofBlob: wrong.layer)) bs=1 seek=5000 conv=notrunc"
+            try await ChildProcess.check("sh", ["-ec", damage])
+            try await deploy(wrong.name, on: [nodes[1]])
+
+            // containerd blocks when it opens the pipe, so the node says that it has the layer and then sends nothing.
+            let stalled = try await publish("stalled")
+            try await nodes[0].sctl("images", "pull", stalled.name)
+            let blob = nodes[0].path(ofBlob: stalled.layer)
+            try #require(unlink(blob) == 0 && mkfifo(blob, 0o600) == 0)
+            try await deploy(stalled.name, on: [nodes[1]])
+            close(open(blob, O_RDWR | O_NONBLOCK))
+
+            let cached = try await publish("cached")
+            try await nodes[1].sctl("images", "pull", cached.name)
+            try await ChildProcess.check("ip", ["-n", cluster.hub, "address", "flush", "dev", "bridge"])
+            try await deploy(cached.name, on: [nodes[2]])
+        }
+    }
+
+    @Test func cleanupRemovesOnlyWhatNothingNeeds() async throws {
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            try await cluster.form()
+            let node = cluster.nodes[0]
+            let registry = try #require(cluster.registry)
+            let archive = "\(cluster.directory)/foreign.tar"
+            try await cluster.randomImage("foreign", bytes: 1000).writeArchive(archive)
+            _ = try await node.ctr("images", "import", "--index-name", "example.com/foreign:1", archive)
+            var versions: [String] = []
+            for version in 1...5 {
+                let image = try await cluster.randomImage("v\(version)", bytes: 1_000_000)
+                versions.append(try await image.push(to: registry, "shop", tag: "\(version)"))
+            }
+
+            // Prune without a pause during pulls, rollouts and a rollback.
+            let pruning = Task { while !Task.isCancelled { try await cluster.nodes[1].sctl("images", "prune") } }
+            defer { pruning.cancel() }
+            for version in versions {
+                let result = try await node.deployIdle("shop", image: version, on: cluster.nodes)
+                try #require(result.status == 0, "\(result)")
+            }
+            try await node.sctl("rollback", "shop", "1")
+            pruning.cancel()
+            _ = await pruning.result
+            let used = try await node.images().filter { $0.apps == ["shop"] && $0.nodes.count == 2 }
+            #expect(used.map(\.name) == versions)
+            #expect(try await node.run("images", "rm", versions[1]).errors.contains("is used by shop"))
+
+            try await node.sctl("rm", "shop")
+            try await eventually("three versions are left as a cache", within: .seconds(300), every: .milliseconds(500))
+            {
+                try await node.images().count { $0.name.contains("/shop:") } == 3 ? true : nil
+            }
+            try await node.sctl("images", "rm", versions[4])
+            #expect(try await node.sctl("images", "prune", "--dry-run").hasSuffix("Would remove 2 images\n"))
+            #expect(try await node.sctl("images", "prune").hasSuffix("Removed 2 images\n"))
+            #expect(try await node.images().map(\.name) == ["example.com/foreign:1"])
+            #expect(try await cluster.nodes[1].ctr("content", "ls", "-q") == "")
+        }
+    }
+
+    @Test func oneLoginServesAPrivateRegistry() async throws {
+        try await TestRegistry.with(authentication: .basic) { registry in
+            try await StellarHost.with { host in
+                let built = try await ImageBuilder.busybox().build(in: "\(host.directory)/image")
+                let image = try await built.push(to: registry, "private")
+                func logIn(with password: String) async throws -> ChildProcess.Result {
+                    let sctl = "\(BuiltProduct.path("sctl")) --addr \(host.address)"
+                    let script = "echo \(password) | \(sctl) registry login \(registry.host) -u \(TestRegistry.user)"
+                    return try await ChildProcess.run("sh", ["-c", script])
+                }
+                let refusal = try await host.run("images", "pull", image).errors
+                #expect(
+                    refusal.contains(/node \S+:\s/) && refusal.contains("sctl registry login \(registry.host)"),
+                    "\(refusal)"
+                )
+                #expect(try await logIn(with: "wrong").errors.contains("does not accept"))
+                #expect(try await logIn(with: TestRegistry.password).status == 0)
+                try await host.sctl("images", "pull", image)
+                #expect(try await host.sctl("registry", "list", "-o", "name") == registry.host + "\n")
+                let search = ["-rlsF", "--devices=skip", TestRegistry.password, host.dataDirectory, host.log]
+                #expect(try await ChildProcess.run("grep", search).output == "")
+                try await host.sctl("registry", "logout", registry.host)
+                #expect(try await host.run("images", "pull", image).status != 0)
+            }
+        }
+    }
+}

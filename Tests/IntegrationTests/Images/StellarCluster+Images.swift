@@ -1,0 +1,59 @@
+import FoundationEssentials
+import StellarTestKit
+import Testing
+
+/// A row of `sctl images list`.
+struct ListedImage: Decodable {
+    var name: String
+    var digest: String
+    var nodes: [String]
+    var apps: [String]
+}
+
+extension StellarCluster {
+    /// Builds a busybox image with a file `/data` of random bytes in a layer of its own.
+    func randomImage(_ name: String, bytes: Int) async throws -> BuiltImage {
+        var builder = try await ImageBuilder.busybox(further: [[.init("data", .random(bytes))]])
+        builder.compression = .none
+        return try await builder.build(in: "\(directory)/\(name)")
+    }
+}
+
+extension StellarCluster.Node {
+    func images() async throws -> [ListedImage] {
+        try JSONDecoder().decode([ListedImage].self, from: Data(try await sctl("images", "list", "-o", "json").utf8))
+    }
+
+    /// Deploys an app with one idle replica on each of `nodes`.
+    func deployIdle(_ app: String, image: String, on nodes: [StellarCluster.Node]) async throws -> ChildProcess.Result {
+        let place = nodes.map { "\"\($0.name)\"" }.joined(separator: ", ")
+        let settings = """
+            , "replicas": \(nodes.count), "placement_preference": {"node_ids": [\(place)]}, "update": {"min_healthy_time": "0s"}
+            """
+        return try await run(
+            "apps",
+            "create",
+            "-f",
+            file("\(app).json", shellApp(app, image, "exec sleep 1000", settings))
+        )
+    }
+
+    /// The path of a blob in this node's containerd.
+    func path(ofBlob digest: String) -> String {
+        "\(directory)/containerd/root/io.containerd.content.v1.content/blobs/sha256/\(digest.dropFirst("sha256:".count))"
+    }
+
+    /// Runs a shell command as a user who has logged in on this host.
+    func asUser(_ script: String) async throws -> ChildProcess.Result {
+        let path = BuiltProduct.path("sctl").dropLast("/sctl".count)
+        let setup = "export HOME=\(directory) XDG_CONFIG_HOME= TMPDIR=\(directory) PATH=\(path):$PATH; cd; "
+        return try await inside("sh", "-ec", setup + script)
+    }
+
+    /// Logs in on this host, which has no daemon, with a role that `node` grants.
+    func logIn(through node: StellarCluster.Node, apps: String) async throws {
+        let login = try await node.sctl("cluster", "access", "grant", "ci", "--role", "deploy", "--apps", apps)
+        let result = try await asUser("sctl login \(try file("ci.login", login))")
+        try #require(result.status == 0, "\(result)")
+    }
+}
