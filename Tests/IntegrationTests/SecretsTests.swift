@@ -75,9 +75,15 @@ struct SecretsTests {
             #expect(try await front.sctl("apps", "inspect", "shop").contains("OLD=pg://me:xxxxx@db"))
             let directories = [home.dataDirectory, try #require(home.containerd).directory]
             for value in Self.values + [made] { #expect(!printed.contains(value)) }
-            let patterns = (Self.values + [made]).flatMap { ["-e", $0] }
-            let search = ["-rlsF", "--devices=skip", "--exclude-dir=rootfs"] + patterns + directories
-            #expect(try await ChildProcess.run("grep", search).output == "")
+            for value in Self.values + [made] {
+                let search = ["-rlsF", "--devices=skip", "--exclude-dir=rootfs", value] + directories
+                let files = try await ChildProcess.run("grep", search).output.split(separator: "\n")
+                // The failed replica has printed the bad value into its own log.
+                let ownLogs = files.filter {
+                    value == Self.values[2] && $0.contains("/shop.web.") && $0.contains("/data/")
+                }
+                #expect(files == ownLogs)
+            }
 
             // A reboot empties the tmpfs.
             try await home.losePower()

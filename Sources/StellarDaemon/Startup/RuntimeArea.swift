@@ -49,12 +49,7 @@ struct RuntimeArea: Sendable {
             traffic: traffic,
             leases: leases
         )
-        let reconciler = plane.agent
-        context.problems.register(.node) { await reconciler.volumes.problems + plane.orchestrator.problems }
-        context.problems.register(.node) { [LogProgram.problem].compactMap { $0 } }
-        context.problems.register(.node) {
-            await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
-        }
+        registerProblems(of: plane, in: context)
         return RuntimeArea(
             runtime: runtime,
             port: port,
@@ -63,6 +58,15 @@ struct RuntimeArea: Sendable {
             guards: guards,
             images: images
         )
+    }
+
+    private static func registerProblems(of plane: ControlPlane, in context: DaemonContext) {
+        let reconciler = plane.agent
+        context.problems.register(.node) { await reconciler.volumes.problems + plane.orchestrator.problems }
+        context.problems.register(.node) { [LogProgram.problem].compactMap { $0 } }
+        context.problems.register(.node) {
+            await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
+        }
     }
 
     private static func images(_ context: DaemonContext, runtime: ContainerRuntime, traffic: NodeTraffic) -> ImageKeeper

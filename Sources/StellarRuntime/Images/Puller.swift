@@ -125,7 +125,7 @@ struct Puller: Sendable {
                     }
                 },
                 waiting: { note(kind, descriptor, .waiting) },
-                progress: { note(kind, descriptor, .downloading, $0) }
+                progress: { if kind == .layer { note(kind, descriptor, .downloading, $0) } }
             )
             if outcome == .existed {
                 if try await !isAvailable(descriptor) { try await verify(descriptor, at: source) }
@@ -177,6 +177,8 @@ struct Puller: Sendable {
     // MARK: Layers
 
     private func layers(_ layers: [Descriptor], diffIDs: [ContentDigest], chain: [ContentDigest]) async throws {
+        // An unknown snapshotter fails here, before any layer is downloaded.
+        if let top = chain.last { _ = try await unpacker.has(top) }
         var schedule = PullSchedule(layers: layers.count)
         let order = LayerOrder()
         for layer in layers { note(.layer, layer, .waiting) }
@@ -191,8 +193,10 @@ struct Puller: Sendable {
                         }
                     case .unpack(let number):
                         group.addTask {
-                            note(.layer, layers[number], .unpacking, layers[number].size)
                             try await unpacker.unpack(layers[number], diffID: diffIDs[number], chain: chain[...number])
+                            {
+                                note(.layer, layers[number], .unpacking, layers[number].size)
+                            }
                             note(.layer, layers[number], .done, layers[number].size)
                             return .unpacked(number)
                         }

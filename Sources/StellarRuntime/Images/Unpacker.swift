@@ -49,7 +49,13 @@ struct Unpacker: Sendable {
     /// - Parameters:
     ///   - chain: the chain ids of this layer and all below it, bottom first.
     ///   - diffID: the digest of the unpacked layer in the configuration.
-    func unpack(_ layer: Descriptor, diffID: ContentDigest, chain: ArraySlice<ContentDigest>) async throws {
+    ///   - starting: called unless the layer is already unpacked.
+    func unpack(
+        _ layer: Descriptor,
+        diffID: ContentDigest,
+        chain: ArraySlice<ContentDigest>,
+        starting: () -> Void = {}
+    ) async throws {
         guard let target = chain.last else { return }
         let parent = chain.dropLast().last
         try await store.runtime.unpacking.withLock("\(snapshotter) \(target)") {
@@ -59,6 +65,7 @@ struct Unpacker: Sendable {
                 // name the layers of another app's image, and get their files.
                 let exists = try await has(target)
                 if exists, try await isVerified(layer, diffID: diffID) { return }
+                starting()
                 if try await make(target, on: parent, from: layer, diffID: diffID, evenIfItExists: exists) { return }
             }
             throw ImageError(
