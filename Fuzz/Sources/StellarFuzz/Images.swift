@@ -1,6 +1,6 @@
 import FoundationEssentials
-import StellarAPI
 
+@testable import StellarAPI
 @testable import StellarCLI
 
 /// The parts of the input between NUL bytes are the files of an image archive. The input is also a part of a pushed blob.

@@ -6,6 +6,7 @@ import StellarPlatform
 /// The images that a deploy builds on this machine.
 struct ServiceBuilds {
     struct Build {
+        var service: String
         /// The name under which the cluster stores the image.
         var image: String
         /// Has an absolute path or a URL as its context.
@@ -44,12 +45,12 @@ struct ServiceBuilds {
                 guard other.settings == settings else {
                     let advice = "give the images different names"
                     throw Failure(
-                        "\(name): another service builds \(service.image) differently; \(advice)",
+                        "\(name): \(other.service) builds the same image with other settings; \(advice)",
                         status: .badAppFile
                     )
                 }
             } else {
-                builds.append(Build(image: image, settings: settings))
+                builds.append(Build(service: name, image: image, settings: settings))
             }
         }
     }

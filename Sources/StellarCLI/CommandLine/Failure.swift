@@ -70,7 +70,7 @@ struct Failure: Error, Equatable, JSONMessage {
         let mayBeRefused = endpoint?.tls?.identity != nil && !reason.hasPrefix("cannot connect")
         let advice =
             mayBeRefused
-            ? "the daemon has stopped, or your access has ended; the next command says which"
+            ? "the node may be down, or your access may have ended; try again, or name another node with --addr"
             : "is the daemon up? start it with \"stellar server\", or name another with --addr or STELLAR_ADDR"
         return Failure("\(reason.singleLine) (\(advice))", status: .unavailable)
     }

@@ -20,7 +20,9 @@ struct ImageTool {
     /// The first tool that works. Docker, for example, is often installed without a running daemon.
     static func forBuilding() throws -> Self {
         let tools = try installed()
-        return try tools.first { try tools.count == 1 || $0.program.run(["info"], isQuiet: true) } ?? tools[0]
+        if let tool = try tools.first(where: { try $0.program.run(["info"], isQuiet: true) }) { return tool }
+        let name = tools[0].program.name
+        throw Failure("\(name) does not work; run \"\(name) info\" to see why, or install Podman or Buildah")
     }
 
     /// The first tool that has an image.
@@ -31,7 +33,10 @@ struct ImageTool {
             if try tool.program.run(inspect + [image], isQuiet: true) { return tool }
         }
         let names = tools.map(\.program.name).joined(separator: " or ")
-        throw Failure("\(quoted(image)) is neither a file nor an image of \(names) on this machine", status: .notFound)
+        throw Failure(
+            "\(quoted(image)) is not an archive, an OCI layout directory, or an image of \(names) on this machine",
+            status: .notFound
+        )
     }
 
     /// Builds an image. The tool's output goes to stderr.

@@ -86,7 +86,7 @@ extension Verb {
         }
         if !result.warning.isEmpty { console.note("warning: \(result.warning)".singleLine) }
         let image = result.image
-        let sizes = "sent \(HumanSize.format(sent)) of \(HumanSize.format(UInt64(max(0, image.size))))"
+        let sizes = "size \(HumanSize.format(UInt64(max(0, image.size)))), transferred \(HumanSize.format(sent))"
         return (image, "Pushed \(image.name) to \(image.nodes.joined(separator: " and ")) (\(sizes))".singleLine)
     }
 }

@@ -74,7 +74,8 @@ final class ImagePush: ContentSource {
     }
 
     private func checkedTag(of start: ImagesPushStart) throws -> ImageReference {
-        let app = start.app.isEmpty ? nil : start.app
+        // A name that was copied from the list of images includes its app.
+        let app = start.app.isEmpty ? ImageReference(start.name)?.owner : start.app
         if let app {
             if let problem = Name.problem(with: app) { throw ClusterError(.invalidArgument, "the app name \(problem)") }
             try Requester.current.checkAccess(to: App(name: app))

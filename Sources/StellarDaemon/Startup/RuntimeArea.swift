@@ -26,18 +26,12 @@ struct RuntimeArea: Sendable {
         traffic: NodeTraffic,
         leases: Leases
     ) -> RuntimeArea {
-        let (configuration, cache) = (context.configuration, traffic.cache)
-        let runtime = ContainerRuntime(
-            address: configuration.containerdAddress,
-            namespace: configuration.namespace,
-            secrets: context.containerSecrets,
-            logger: context.logger("runtime")
-        )
-        context.resources.add { await runtime.close() }
+        let configuration = context.configuration
+        let runtime = runtime(context)
         let volumes = volumes(context, runtime: runtime, clients: traffic.cluster.clients)
         let images = images(context, runtime: runtime, traffic: traffic)
         let port = port(context, exchange: images.exchange, volumes: volumes, store: disk.store)
-        let guards = ContainerGuards(context, disk, network.network, cache)
+        let guards = ContainerGuards(context, disk, network.network, traffic.cache)
         let runner = runner(configuration, port, network, guards, services: traffic.services, freezer: volumes.freezer)
         let plane = controlPlane(
             context,
@@ -58,6 +52,17 @@ struct RuntimeArea: Sendable {
             guards: guards,
             images: images
         )
+    }
+
+    private static func runtime(_ context: DaemonContext) -> ContainerRuntime {
+        let runtime = ContainerRuntime(
+            address: context.configuration.containerdAddress,
+            namespace: context.configuration.namespace,
+            secrets: context.containerSecrets,
+            logger: context.logger("runtime")
+        )
+        context.resources.add { await runtime.close() }
+        return runtime
     }
 
     private static func registerProblems(of plane: ControlPlane, in context: DaemonContext) {

@@ -51,7 +51,7 @@ struct ImageResolver {
 
     private func digest(ofPushed image: String, isPrivileged: Bool) throws(AppError) -> String {
         guard let pushed = context.store.get(image, from: Tables.pushedImages) else {
-            throw AppError(.notFound, "image \(image) has not been pushed; push it with: sctl images push")
+            throw AppError(.notFound, "image \(image) is not in the cluster; deploy with a build, or push it first")
         }
         guard !(pushed.isRestricted && isPrivileged) else {
             let advice = "this app has privileges on its nodes, so push the image again with the role admin"

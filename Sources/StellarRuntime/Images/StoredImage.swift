@@ -95,6 +95,9 @@ extension ImageIndex {
     }
 
     static func noVariant(_ name: String, for platform: Platform, among there: String) -> ImageError {
-        ImageError(.notFound, "image \(name) has no variant for \(platform), only for \(there)")
+        ImageError(
+            .notFound,
+            "image \(name) has no variant for \(platform), only for \(there); use or build one for the nodes' platform"
+        )
     }
 }

@@ -61,14 +61,17 @@ struct ImageBuildTests {
             #expect(try await nodes[1].sctl("ps", "shop", "-o", "json").contains("\"healthy\""))
 
             let unchanged = try await deploy()
-            #expect(unchanged.status == 0 && unchanged.errors.contains("sent 0 B of"), "\(unchanged)")
+            #expect(unchanged.status == 0 && unchanged.errors.contains("transferred 0 B)"), "\(unchanged)")
             #expect(try await nodes[0].sctl("history", "shop", "-o", "name").split(separator: "\n").count == 1)
 
             let broken = try await deploy(after: "mv web/echo web/gone")
             #expect(broken.status != 0 && broken.errors.contains("nothing was deployed"), "\(broken)")
 
             let changed = try await deploy(after: "sed s/one/two/ web/gone > web/echo; chmod +x web/echo")
-            #expect(changed.status == 0 && changed.errors.contains(/sent [\d.]+ k?B of \d.* MB/), "\(changed)")
+            #expect(
+                changed.status == 0 && changed.errors.contains(/size\s\S+\sMB,\stransferred\s[\d.]+\sk?B/),
+                "\(changed)"
+            )
             #expect(try await response(of: nodes[2]) == "hello two posted\n")
 
             try await nodes[0].losePower()

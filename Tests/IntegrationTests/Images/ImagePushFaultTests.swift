@@ -105,6 +105,11 @@ struct ImagePushFaultTests {
             #expect(try await node.images().isEmpty)
             #expect(try await node.ctr("leases", "ls", "-q") + node.ctr("content", "ls", "-q") == "")
             try await node.sctl("images", "push", good.layout.directory, "--name", "good:1")
+            // This image's base layer is compressed, and unpacks to the snapshot that the first image has made.
+            let compressed = try await ImageBuilder.busybox().build(in: "\(cluster.directory)/compressed")
+            try #require(compressed.diffIDs[0] == good.diffIDs[0] && compressed.layers[0] != good.layers[0])
+            let name = "shop.pushed.stellar/compressed:1"
+            #expect(try await node.sctl("images", "push", compressed.layout.directory, "--name", name).contains(name))
             #expect(
                 try await node.sctl("run", "--rm", "good:1", "--", "stat", "-c", "%s", "/data") == "100000\n"
             )
