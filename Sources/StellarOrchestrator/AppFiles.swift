@@ -57,8 +57,7 @@ struct AppFiles {
             let key = NestedKey(app, "\(clock.unixMilliseconds)-\(index)/\(store.node)")
             return Tables.files.put(StoredFile(digest: content.key, bytes: content.value[...]), at: key)
         }
-        guard let last = try await store.write(changes).last else { return }
-        _ = await store.waitConverged(last.stamp, within: Self.replicationTimeout)
+        try await store.writeAndReplicate(changes, within: Self.replicationTimeout)
     }
 
     /// The copies that no record of the app uses, and all but the newest copy of the same content.

@@ -16,12 +16,6 @@ extension RuntimeContainer.Task: JSONMessage {
     }
 }
 
-extension RuntimeImage: JSONMessage {
-    package var members: KeyValuePairs<String, any JSONValue> {
-        ["id": id, "digest": digest, "size": size, "created_at": hasCreatedAt ? createdAt : nil]
-    }
-}
-
 extension HealthNodeHealth: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [

@@ -157,7 +157,7 @@ extension String {
         return String(cString: resolved)
     }
 
-    fileprivate func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
+    func isPath(atOrBelow directory: String) -> Bool { pathParts.starts(with: directory.pathParts) }
 }
 
 extension JSONNode {

@@ -31,12 +31,12 @@ struct ServiceBuilds {
             app.services[index].build = nil
             if isEnabled || ImageReference(service.image)?.isPushed == true { app.services[index].image = image }
             guard isEnabled else { continue }
-            if !settings.context.contains("://"), !settings.context.hasPrefix("git@") {
+            if !LexicalPath.isRemote(settings.context) {
                 let path = LexicalPath.absolute(settings.context, in: directory)
                 guard let real = path.realPath else {
                     throw Failure("\(name): its build context \(settings.context) does not exist", status: .badAppFile)
                 }
-                if !real.pathParts.starts(with: (directory.realPath ?? directory).pathParts) {
+                if !real.isPath(atOrBelow: directory.realPath ?? directory) {
                     notes.append("building \(name) from \(real), which is outside the project directory")
                 }
                 settings.context = real

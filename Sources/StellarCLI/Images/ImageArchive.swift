@@ -41,7 +41,7 @@ struct ImageArchive {
     }
 
     private mutating func readIndex(_ index: JSONNode) throws(Failure) {
-        let entries = index["manifests"]?.elements ?? []
+        let entries = index["manifests"]?.arrayElements ?? []
         // Docker lists an image once for each of its tags.
         try Self.requireOne(Set(entries.compactMap { $0["digest"]?.scalar }).count)
         let entry = entries[0]
@@ -60,8 +60,9 @@ struct ImageArchive {
 
     /// Docker's older format has no image manifest, so this makes one.
     private mutating func readDockerManifest(_ list: JSONNode, files: [String: Data]) throws(Failure) {
-        try Self.requireOne(list.elements.count)
-        let image = list.elements[0]
+        let images = list.arrayElements ?? []
+        try Self.requireOne(images.count)
+        let image = images[0]
         func file(_ path: JSONNode?) throws(Failure) -> Data {
             guard let path = path?.scalar, let content = files[path.pathParts.joined(separator: "/")] else {
                 throw Failure("a file that its manifest.json lists is missing")
@@ -69,9 +70,9 @@ struct ImageArchive {
             return content
         }
         let configuration = try file(image["Config"])
-        let diffIDs = try Self.document(configuration)["rootfs"]?["diff_ids"]?.elements.compactMap(\.scalar) ?? []
+        let diffIDs = try Self.document(configuration)["rootfs"]?["diff_ids"]?.arrayElements?.compactMap(\.scalar) ?? []
         var layers: [String] = []
-        for (index, path) in (image["Layers"]?.elements ?? []).enumerated() {
+        for (index, path) in (image["Layers"]?.arrayElements ?? []).enumerated() {
             let content = try file(path)
             let isGzip = content.starts(with: [0x1F, 0x8B])
             // The configuration has the digests of uncompressed layers, which saves reading the layers that are not sent.
@@ -86,7 +87,7 @@ struct ImageArchive {
         digest = Self.digest(of: Data(manifest.utf8))
         size = Int64(manifest.utf8.count)
         blobs[digest] = Data(manifest.utf8)
-        name = image["RepoTags"]?.elements.first?.scalar
+        name = image["RepoTags"]?.arrayElements?.first?.scalar
     }
 
     /// Adds a blob, and returns its descriptor as JSON.
@@ -167,19 +168,4 @@ func withTemporaryDirectory<Result>(_ body: (String) throws -> Result) throws ->
     }
     defer { try? FileManager.default.removeItem(atPath: path) }
     return try body(path)
-}
-
-extension JSONNode {
-    fileprivate subscript(name: String) -> JSONNode? {
-        if case .object(let members) = value { members.first { $0.name == name }?.node } else { nil }
-    }
-
-    fileprivate var elements: [JSONNode] { if case .array(let elements) = value { elements } else { [] } }
-
-    fileprivate var scalar: String? {
-        switch value {
-        case .string(let text), .number(let text): text
-        default: nil
-        }
-    }
 }

@@ -11,6 +11,9 @@ package enum LexicalPath {
         return "/" + components.joined(separator: "/")
     }
 
+    /// Whether a build context or an included file is a URL or a Git address, and not a local path.
+    package static func isRemote(_ path: String) -> Bool { path.contains("://") || path.hasPrefix("git@") }
+
     static func parent(of path: String) -> String {
         absolute("..", in: path)
     }

@@ -46,14 +46,6 @@ struct Located {
 }
 
 extension JSONNode {
-    var objectMembers: [Member]? {
-        if case .object(let members) = value { members } else { nil }
-    }
-
-    var arrayElements: [JSONNode]? {
-        if case .array(let elements) = value { elements } else { nil }
-    }
-
     /// The text of a string, a number or a boolean.
     var scalarText: String? {
         switch value {
@@ -65,7 +57,7 @@ extension JSONNode {
 
     /// A member of a mapping. Setting it has no effect on other nodes.
     subscript(key name: String) -> JSONNode? {
-        get { objectMembers?.first { $0.name == name }?.node }
+        get { self[name] }
         set {
             guard var members = objectMembers else { return }
             switch (members.firstIndex { $0.name == name }, newValue) {

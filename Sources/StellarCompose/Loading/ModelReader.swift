@@ -49,7 +49,7 @@ struct ModelReader {
     /// The absolute path of a file that another one refers to.
     private func localPath(_ place: Located) -> String? {
         guard let text = context.text(of: place) else { return nil }
-        guard !Normalizer.isRemote(text) else {
+        guard !LexicalPath.isRemote(text) else {
             return context.reject(place, "remote compose files are not supported; download the file and use its path")
         }
         return normalizer.path(place)?.scalarText.map { LexicalPath.absolute($0, in: projectDirectory) }

@@ -82,10 +82,6 @@ struct Normalizer {
         context.text(of: place).map { place.node.with(.string($0)) }
     }
 
-    static func isRemote(_ path: String) -> Bool {
-        path.contains("://") || path.hasPrefix("git@")
-    }
-
     /// Expands `~`, and makes a relative path relative to the project directory.
     func path(_ place: Located) -> JSONNode? {
         guard var text = context.text(of: place) else { return nil }
@@ -202,7 +198,7 @@ struct Normalizer {
         return build?.mapMembers { key, value in
             switch key {
             case "context":
-                value.node.scalarText.map { $0.isEmpty || Self.isRemote($0) } == true ? value.node : path(value)
+                value.node.scalarText.map { $0.isEmpty || LexicalPath.isRemote($0) } == true ? value.node : path(value)
             case "args": dictionary(value, missing: .null)
             case "labels": dictionary(value, missing: .string(""))
             default: value.node

@@ -86,3 +86,24 @@ extension JSONNode {
         }
     }
 }
+
+extension JSONNode {
+    package var objectMembers: [Member]? {
+        if case .object(let members) = value { members } else { nil }
+    }
+
+    package var arrayElements: [JSONNode]? {
+        if case .array(let elements) = value { elements } else { nil }
+    }
+
+    /// The member of an object with this name.
+    package subscript(name: String) -> JSONNode? { objectMembers?.first { $0.name == name }?.node }
+
+    /// The text of a string or a number.
+    package var scalar: String? {
+        switch value {
+        case .string(let text), .number(let text): text
+        default: nil
+        }
+    }
+}

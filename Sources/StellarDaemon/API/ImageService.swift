@@ -12,7 +12,6 @@ import SwiftProtobuf
 struct ImageService: Sendable {
     /// Deleting many layers takes a while.
     private static let removalLimit = Duration.seconds(120)
-    private static let replicationTimeout = Duration.seconds(3)
     private static let maximumLogins = 100
 
     var keeper: ImageKeeper
@@ -101,10 +100,7 @@ struct ImageService: Sendable {
         guard var image = ImageReference(name) else {
             throw ClusterError(.invalidArgument, "invalid image name \(quoted(name))")
         }
-        let pushed = store.pushedImages
-        if image.digest == nil, !image.isPushed, let shared = image.pushed(for: nil), pushed[shared] != nil {
-            image = shared
-        }
+        if let pushed = store.pushedImage(named: image, for: nil) { image = pushed.tag }
         let users = keeper.usage().users(of: image)
         guard users.isEmpty else {
             let reason = "it is running, or is in the app's history for a rollback"
@@ -113,7 +109,7 @@ struct ImageService: Sendable {
                 "image \(image) is used by \(users.joined(separator: ", ")): \(reason)"
             )
         }
-        let tags = pushed.filter { $0.key == image || $0.key.pinned(to: $0.value.digest) == image }
+        let tags = store.pushedImages.filter { $0.key == image || $0.key.pinned(to: $0.value.digest) == image }
         var request = PeerImageRemoval()
         request.name = image.description
         request.dryRun = true
@@ -124,7 +120,7 @@ struct ImageService: Sendable {
         guard !tags.isEmpty || found.contains(where: { $0.value?.isEmpty == false }) else {
             throw ClusterError(.notFound, "image \(image) not found; use a name from sctl images list")
         }
-        try await write(tags.keys.map { Tables.pushedImages.delete($0.description) })
+        try await store.writeAndReplicate(tags.keys.map { Tables.pushedImages.delete($0.description) })
         request.dryRun = false
         return try response(await remove(request), including: tags)
     }
@@ -138,7 +134,7 @@ struct ImageService: Sendable {
         var request = PeerImageRemoval()
         request.dryRun = isDryRun
         request.deletedTags = tags.map(\.description)
-        if !isDryRun { try await write(request.deletedTags.map(Tables.pushedImages.delete)) }
+        if !isDryRun { try await store.writeAndReplicate(request.deletedTags.map(Tables.pushedImages.delete)) }
         return try response(await remove(request), including: pushed.filter { tags.contains($0.key) })
     }
 
@@ -150,12 +146,6 @@ struct ImageService: Sendable {
         } withClient: {
             try await $0.peerImages.remove(request).images
         }
-    }
-
-    /// Writes to the store, and waits briefly for the other nodes, so that the next command can go to any of them.
-    private func write(_ changes: [StoreChange]) async throws {
-        guard !changes.isEmpty, let stamp = try await store.write(changes).map(\.stamp).max() else { return }
-        _ = await store.waitConverged(stamp, within: Self.replicationTimeout)
     }
 
     // MARK: Registries
@@ -175,7 +165,7 @@ struct ImageService: Sendable {
         options.logins[image.domain] = .basic(user: request.user, password: request.password)
         try await exchange.runtime.checkLogin(to: image, options: options)
         let login = RegistryLogin(user: request.user, password: request.password)
-        try await write([Tables.registryLogins.put(login, at: image.domain)])
+        try await store.writeAndReplicate([Tables.registryLogins.put(login, at: image.domain)])
     }
 
     private func logout(_ registry: String) async throws {
@@ -183,7 +173,7 @@ struct ImageService: Sendable {
         guard store.contains(domain, in: Tables.registryLogins) else {
             throw ClusterError(.notFound, "the cluster is not logged in to \(domain); see sctl registry list")
         }
-        try await write([Tables.registryLogins.delete(domain)])
+        try await store.writeAndReplicate([Tables.registryLogins.delete(domain)])
     }
 
     /// The name of an arbitrary image in a registry, which has the registry's name in its standard form.

@@ -43,7 +43,8 @@ struct HostFiles: FilesPort {
             EndedLogs(directory: ended).restore(slot.id.description, to: directory)
             let resolvConf = ProcFile.read(shared) ?? ""
             // The nameserver listens on the bridge's address.
-            let gateway = resolvConf.firstMatch(of: /nameserver (\S+)/).flatMap { IPv4Address(String($0.1)) }
+            let gateway = resolvConf.split(separator: "\n").first { $0.hasPrefix("nameserver ") }
+                .flatMap { IPv4Address(String($0.trimmingPrefix("nameserver "))) }
             try Disk.replace(files.hosts, with: Self.hosts(slot, address: address, gateway: gateway))
             try Disk.replace(files.hostname, with: "\(slot.service.hostname ?? slot.id.description)\n")
             try Disk.replace(files.resolvConf, with: Self.resolvConf(resolvConf, for: slot.service, at: address))

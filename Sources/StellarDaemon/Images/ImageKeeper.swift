@@ -119,7 +119,8 @@ final class ImageKeeper: Sendable {
         let nodes = await cluster.nodes()
         let pushed = Set(store.pushedImages.map { $0.pinned(to: $1.digest) } + usage().pushed)
         // All versions of an image are on the same nodes, where they share layers.
-        let wanted = pushed.filter { nodes.ranked(for: $0.repository).prefix(Self.copies).contains(where: \.isSelf) }
+        let wanted = Dictionary(grouping: pushed, by: \.repository)
+            .filter { nodes.ranked(for: $0.key).prefix(Self.copies).contains(where: \.isSelf) }.flatMap(\.value)
         guard !wanted.isEmpty else { return }
         let present = Set(try await runtime.images(withSizes: false).map(\.name))
         var failure: (any Error)?

@@ -15,7 +15,6 @@ final class ImagePush: ContentSource {
     /// The most tags for one app, and for all apps.
     private static let maximumTags = 1000
     private static let stallLimit = Duration.seconds(60)
-    private static let replicationTimeout = Duration.seconds(3)
 
     private let keeper: ImageKeeper
     private let requests: RPCRequests<ImagesPushRequest>
@@ -57,9 +56,7 @@ final class ImagePush: ContentSource {
                 options: options
             ).size
             let record = PushedImage(digest: start.digest, time: cluster.clock.unixSeconds, isRestricted: !isAdmin)
-            for entry in try await cluster.store.write([Tables.pushedImages.put(record, at: tag.description)]) {
-                _ = await cluster.store.waitConverged(entry.stamp, within: Self.replicationTimeout)
-            }
+            try await cluster.store.writeAndReplicate([Tables.pushedImages.put(record, at: tag.description)])
         }
         result.image.name = tag.description
         result.image.digest = start.digest

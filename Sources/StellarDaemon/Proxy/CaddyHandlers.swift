@@ -90,18 +90,4 @@ extension JSONNode {
     static func header(_ name: String, matching pattern: String) -> JSONNode {
         .dictionary([("header_regexp", .dictionary([(name, .dictionary([("pattern", .text(pattern))]))]))])
     }
-
-    /// The member of an object with this name.
-    subscript(name: String) -> JSONNode? {
-        guard case .object(let members) = value else { return nil }
-        return members.first { $0.name == name }?.node
-    }
-
-    /// The text of a string or a number.
-    var scalar: String? {
-        switch value {
-        case .string(let text), .number(let text): text
-        default: nil
-        }
-    }
 }

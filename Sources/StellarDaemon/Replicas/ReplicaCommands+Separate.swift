@@ -110,10 +110,8 @@ extension ReplicaCommands {
         if let owner = image.owner {
             try Requester.current.requireAdmin(because: "image \(image) belongs to the app \(owner)")
         }
-        if image.digest == nil, let tag = image.isPushed ? image : image.pushed(for: nil),
-            let pushed = cluster.store.get(tag.description, from: Tables.pushedImages)
-        {
-            image = tag.pinned(to: pushed.digest)
+        if let pushed = cluster.store.pushedImage(named: image, for: nil) {
+            image = pushed.tag.pinned(to: pushed.digest)
         }
         let name = Name.suggestion(for: image.path.pathParts.last ?? "")
         // The container belongs to no app, and there may be one named "run".

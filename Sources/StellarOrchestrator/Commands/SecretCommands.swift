@@ -5,9 +5,6 @@ import StellarSystem
 
 /// Sets and deletes secrets, and pins them in the commands that deploy a spec.
 package struct SecretCommands: Sendable {
-    /// How long to wait for the other nodes to receive a change, so that the next command can go to any of them.
-    private static let replicationTimeout = Duration.seconds(3)
-
     let context: OrchestratorContext
 
     /// An app's secrets as this node knows them.
@@ -46,7 +43,7 @@ package struct SecretCommands: Sendable {
     func prepare(_ command: AppCommand, input: SecretInput) async throws -> AppCommand {
         var secrets = secrets(of: command.app)
         let pinned = try pin(command, in: &secrets, input: input)
-        try await save(secrets)
+        try await context.store.writeAndReplicate(secrets.changes)
         return pinned
     }
 
@@ -82,14 +79,8 @@ package struct SecretCommands: Sendable {
             try Requester.current.checkAccess(toExisting: context.cache.current.apps[app])
             var secrets = secrets(of: app)
             let result = try body(&secrets)
-            try await save(secrets)
+            try await context.store.writeAndReplicate(secrets.changes)
             return result
         }
-    }
-
-    private func save(_ secrets: AppSecrets) async throws {
-        guard !secrets.changes.isEmpty, let stamp = try await context.store.write(secrets.changes).map(\.stamp).max()
-        else { return }
-        _ = await context.store.waitConverged(stamp, within: Self.replicationTimeout)
     }
 }

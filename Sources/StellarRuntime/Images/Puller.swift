@@ -53,7 +53,8 @@ struct Puller: Sendable {
     private func manifest(of target: Descriptor) async throws -> (Descriptor, ImageManifest) {
         var descriptor = target
         for _ in 0..<ImageIndex.maximumDepth {
-            let bytes = try await document(descriptor, as: descriptor.kind == .index ? .index : .manifest)
+            let kind: PullProgress.Kind = descriptor.kind == .index ? .index : .manifest
+            let bytes = try await small(descriptor, kind, limit: ManifestDocument.maximumSize)
             switch try ManifestDocument(parsing: bytes, mediaType: descriptor.mediaType, name: name) {
             case .manifest(let manifest): return (descriptor, manifest)
             case .index(let index):
@@ -63,10 +64,6 @@ struct Puller: Sendable {
             }
         }
         throw ImageIndex.tooDeep(name)
-    }
-
-    private func document(_ descriptor: Descriptor, as kind: PullProgress.Kind) async throws -> Data {
-        try await small(descriptor, kind, limit: ManifestDocument.maximumSize)
     }
 
     private func configuration(of manifest: ImageManifest) async throws -> ImageConfiguration {

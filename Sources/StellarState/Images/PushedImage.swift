@@ -33,14 +33,24 @@ extension StorePort {
         return Dictionary(pairs) { first, _ in first }
     }
 
-    /// Replaces each image name that was pushed for this app, or else for all apps, with the pushed image's name. A name with
-    /// a digest, or with the pull policy `always`, keeps referring to its registry.
+    /// The pushed image that a name refers to: the app's own, or else the one for all apps. nil if there is none, or if the
+    /// name has a digest.
+    package func pushedImage(named name: ImageReference, for app: String?) -> (tag: ImageReference, digest: String)? {
+        guard name.digest == nil else { return nil }
+        for tag in name.isPushed ? [name] : [app, nil].compactMap(name.pushed(for:)) {
+            if let image = get(tag.description, from: Tables.pushedImages) { return (tag, image.digest) }
+        }
+        return nil
+    }
+
+    /// Replaces each image name that refers to a pushed image with that image's name. A service with the pull policy `always`
+    /// keeps referring to its registry.
     package func preferringPushedImages(in app: App) -> App {
         var app = app
         for (index, service) in app.services.enumerated() where service.pullPolicy != .always {
-            guard let image = ImageReference(service.image), image.digest == nil, !image.isPushed else { continue }
-            let names = [app.name, nil].compactMap { image.pushed(for: $0)?.description }
-            app.services[index].image = names.first { contains($0, in: Tables.pushedImages) } ?? service.image
+            guard let name = ImageReference(service.image), let pushed = pushedImage(named: name, for: app.name)
+            else { continue }
+            app.services[index].image = pushed.tag.description
         }
         return app
     }

@@ -75,6 +75,14 @@ extension StorePort {
         try await write(changes, durability: durability, alongside: nil)
     }
 
+    /// Writes changes, and waits for the live nodes to receive them, so that the next command can go to any node.
+    ///
+    /// A node that has not received them within `limit` is not an error; it gets them later.
+    package func writeAndReplicate(_ changes: [StoreChange], within limit: Duration = .seconds(3)) async throws {
+        guard !changes.isEmpty, let stamp = try await write(changes).map(\.stamp).max() else { return }
+        _ = await waitConverged(stamp, within: limit)
+    }
+
     /// Waits until ``hasExchanged`` is true, the timeout expires, or `expectsPeers` returns false.
     package func waitForExchange(within timeout: Duration, clock: HostClock, while expectsPeers: () async -> Bool) async
     {
