@@ -204,7 +204,7 @@ struct AccessAttackTests {
                 try await second.run("cluster", "access", "revoke", "eve").status == 0 ? true : nil
             }
             _ = try await eventually("the call ends") { open.status }
-            #expect(try String(contentsOfFile: open.log, encoding: .utf8).contains("your access has ended"))
+            #expect(try String(contentsOfFile: open.log, encoding: .utf8).contains("your access may have ended"))
             #expect(try await sctl(on: laptop, "cluster", "nodes").status == Self.refused)
             #expect(try await sctl(on: laptop, "login", grant()).status == 0)
         }
