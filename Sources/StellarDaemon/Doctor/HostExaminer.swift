@@ -160,14 +160,13 @@ struct HostExaminer: Sendable {
 
     private func space() -> [Examination.FreeSpace] {
         [configuration.dataDirectory, "/var/lib/containerd"].compactMap { path in
-            // What is not there yet will be on the disk of its parent.
+            // A directory that does not exist yet will be on its parent's disk.
             var place = path
-            var status = statvfs()
-            while statvfs(place, &status) != 0 {
+            while true {
+                if let space = DiskSpace(at: place) { return .init(path: path, bytes: space.freeBytes) }
                 guard let slash = place.lastIndex(of: "/"), place != "/" else { return nil }
                 place = slash == place.startIndex ? "/" : String(place[..<slash])
             }
-            return .init(path: path, bytes: UInt64(status.f_bavail) * UInt64(status.f_frsize))
         }
     }
 

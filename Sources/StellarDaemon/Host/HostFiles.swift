@@ -102,12 +102,9 @@ struct HostFiles: FilesPort {
     private static let minimumFree: UInt64 = 64 << 20
 
     func shortage() async -> String? {
-        var status = statvfs()
-        guard statvfs(dataDirectory, &status) == 0 else { return nil }
-        let free = UInt64(status.f_bavail) * UInt64(status.f_frsize)
-        let all = UInt64(status.f_blocks) * UInt64(status.f_frsize)
-        guard free < min(Self.minimumFree, all / 20) else { return nil }
-        return "the disk of \(dataDirectory) is full (\(HumanSize.format(free)) left)"
+        guard let space = DiskSpace(at: dataDirectory), space.freeBytes < min(Self.minimumFree, space.totalBytes / 20)
+        else { return nil }
+        return "the disk of \(dataDirectory) is full (\(HumanSize.format(space.freeBytes)) left)"
     }
 
     func lastLines(_ id: ContainerID, count: Int, since: Int64) async -> [String] {

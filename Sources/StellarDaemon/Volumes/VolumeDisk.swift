@@ -70,9 +70,8 @@ struct VolumeDisk: Sendable {
     }
 
     func isLowOnSpace() -> Bool {
-        var status = statvfs()
-        guard statvfs(directory, &status) == 0 else { return false }
-        return status.f_bavail < status.f_blocks / 10 || status.f_favail < status.f_files / 20
+        guard let space = DiskSpace(at: directory) else { return false }
+        return space.freeBytes < space.totalBytes / 10 || space.freeInodes < space.totalInodes / 20
     }
 
     // MARK: Changes

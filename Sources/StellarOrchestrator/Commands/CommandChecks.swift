@@ -46,9 +46,29 @@ struct CommandChecks {
         if !allowsEmpty { try next.checkKeepsData(of: previous, catalog: catalog) }
     }
 
-    /// Throws if another app already uses one of this app's host names or ports, if the proxy would reject the app's
-    /// settings, or if the app cannot have one of its images.
-    func checkConflicts(of app: App) async throws {
+    /// Throws if the cluster cannot run the app, whoever asks for it.
+    func checkCanRun(_ app: App) async throws {
+        for service in app.services { try check(service, of: app.name) }
+        try await checkConflicts(of: app)
+    }
+
+    /// Throws if the service's image belongs to another app or is not built yet, or if its time zone is unknown.
+    private func check(_ service: Service, of app: String) throws {
+        if let owner = ImageReference(service.image)?.owner, owner != app {
+            let advice = "push it for this app with: sctl images push IMAGE --app \(app)"
+            throw AppError(.permissionDenied, "image \(service.image) belongs to the app \(owner); \(advice)")
+        }
+        guard service.build == nil else {
+            let advice = "deploy the file with sctl, or push the image and remove \"build\""
+            throw AppError(.invalidArgument, "\(app).\(service.name): only sctl can build an image; \(advice)")
+        }
+        do { _ = try TimeZoneRules.named(service.job?.timeZone) } catch {
+            throw AppError(.failedPrecondition, "\(app).\(service.name): \(Cause(of: error).message)")
+        }
+    }
+
+    /// Throws if another app already uses one of the app's host names or ports, or if the proxy would reject its settings.
+    private func checkConflicts(of app: App) async throws {
         if let (host, holder) = ProxyRoutes.holder(of: app, among: context.cache.current.apps.values) {
             throw AppError(
                 .alreadyExists,
@@ -60,19 +80,6 @@ struct CommandChecks {
                 .invalidArgument,
                 "the endpoints of \(place) differ in their config; give them the same, or different paths"
             )
-        }
-        for service in app.services {
-            if let owner = ImageReference(service.image)?.owner, owner != app.name {
-                let advice = "push it for this app with: sctl images push IMAGE --app \(app.name)"
-                throw AppError(.permissionDenied, "image \(service.image) belongs to the app \(owner); \(advice)")
-            }
-            guard service.build == nil else {
-                let advice = "deploy the file with sctl, or push the image and remove \"build\""
-                throw AppError(.invalidArgument, "\(app.name).\(service.name): only sctl can build an image; \(advice)")
-            }
-            do { _ = try TimeZoneRules.named(service.job?.timeZone) } catch {
-                throw AppError(.failedPrecondition, "\(app.name).\(service.name): \(Cause(of: error).message)")
-            }
         }
         try await context.environment.checkProxySettings(of: app)
         let others = context.cache.current.apps.values

@@ -63,7 +63,7 @@ package struct CommandRunner: Sendable {
         let write = try await rollouts.watching(command, progress) {
             let result: (write: AppVersion.Write?, readiness: ReadinessWait?) = try await context.withApp(command.app) {
                 try checks.checkAccess(for: command)
-                if let spec = command.spec(given: cache.apps[command.app]) { try await checks.checkConflicts(of: spec) }
+                if let spec = command.spec(given: cache.apps[command.app]) { try await checks.checkCanRun(spec) }
                 if let spec = command.newSpec {
                     try await AppFiles(app: spec.name, store: context.store)
                         .save(for: spec, uploads: files, clock: context.clock)
@@ -100,11 +100,11 @@ package struct CommandRunner: Sendable {
         let command = try SecretCommands(context: context).preview(command, uploading: secrets)
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)
-            try await checks.checkConflicts(of: spec)
+            try await checks.checkCanRun(spec)
         }
         let known = current?.images ?? [:]
         // A dry run should work without the registry. If the lookup fails, fall back to the app's current image digests.
-        let digests = try? await images.digests(of: command.imagesToResolve(in: current), in: command.app) { _ in }
+        let digests = try? await images.digests(for: command, given: current) { _ in }
         let inputs = AppCommand.Inputs(
             digests: digests ?? known,
             placement: await context.scheduler.input(for: command.app),
@@ -214,8 +214,8 @@ package struct CommandRunner: Sendable {
         else { return false }
         // Validate the new deploy before cancelling the pending one, so that an invalid deploy does not abort a valid one.
         do {
-            try await checks.checkConflicts(of: spec)
-            _ = try await images.digests(of: spec.services, in: name, progress)
+            try await checks.checkCanRun(spec)
+            _ = try await images.digests(for: command, given: cache.apps[name], progress)
         } catch {
             throw AppError(of: error)
         }
@@ -262,7 +262,7 @@ package struct CommandRunner: Sendable {
         let (command, name) = (record.command, record.command.app)
         let start = cache.versions[name]?.command
         let digests = try await pending.unlessSuperseded(name, since: start) {
-            try await images.digests(of: command.imagesToResolve(in: cache.apps[name]), in: name, progress)
+            try await images.digests(for: command, given: cache.apps[name], progress)
         }
         for _ in 0..<AppWriter.maximumAttempts {
             let (previous, basis) = try cache.basis(name)

@@ -12,16 +12,20 @@ struct ImageResolver {
 
     let context: OrchestratorContext
 
-    /// The digests of the services' images, by image name. Services without replicas are skipped.
+    /// The digests of the images that a command needs, by image name. Services without replicas are skipped.
     ///
     /// - Throws: `SlotFailure` for the first replica of a service whose image no node can resolve.
     func digests(
-        of services: [Service],
-        in app: String,
+        for command: AppCommand,
+        given current: DesiredApp?,
         _ progress: @escaping ProgressHandler
     ) async throws -> [String: String] {
-        let known = context.cache.current.apps[app]?.images ?? [:]
-        let isPrivileged = services.contains { Requester.current.policy.needsAdmin(containerOf: $0) }
+        let app = command.app
+        let known = current?.images ?? [:]
+        let services = command.imagesToResolve(in: current)
+        // Services share volumes and secrets, so one privileged service makes the whole app privileged.
+        let allServices = services + ((command.spec(given: current) ?? current?.app)?.services ?? [])
+        let isPrivileged = allServices.contains { Requester.current.policy.needsAdmin(containerOf: $0) }
         let wanted = services.filter { $0.replicas > 0 && ImageReference($0.image)?.digest == nil }
         return try await withThrowingTaskGroup(of: (String, String).self) { group in
             for (image, services) in Dictionary(grouping: wanted, by: \.image).sorted(by: { $0.key < $1.key }) {

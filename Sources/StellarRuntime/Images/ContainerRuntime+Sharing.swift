@@ -1,8 +1,8 @@
 package import FoundationEssentials
-import Glibc
 package import StellarCore
 import StellarRPC
 import StellarRPCProtobuf
+import StellarSystem
 
 // Images that come from a client or go to another node.
 extension ContainerRuntime {
@@ -58,11 +58,10 @@ extension ContainerRuntime {
 
     /// The size and the free space of the file system with containerd's images, in bytes; nil if they are unknown.
     package func imageDisk() async throws -> (total: UInt64, free: UInt64)? {
-        var status = statvfs()
         guard let root = try await plugins(filter: "type==io.containerd.content.v1").first?.exports["root"],
-            statvfs(root, &status) == 0, status.f_blocks > 0
+            let space = DiskSpace(at: root), space.totalBytes > 0
         else { return nil }
-        return (UInt64(status.f_blocks) * UInt64(status.f_frsize), UInt64(status.f_bavail) * UInt64(status.f_frsize))
+        return (space.totalBytes, space.freeBytes)
     }
 
     /// Checks that a registry accepts the credentials in `options`.

@@ -167,6 +167,15 @@ struct ImagePushFaultTests {
                 shellApp("shop", "bank:1", "sleep 1000", #", "privileged": true"#)
             )
             #expect(try await node.run("deploy", "-f", privileged).errors.contains("was pushed with the role deploy"))
+            // The same holds when a service of that app starts later, beside a privileged one.
+            let later = """
+                name: shop
+                services:
+                  - {name: main, image: "bank:1", replicas: 0}
+                  - {name: root, image: "bank:1", replicas: 0, privileged: true}
+                """
+            try await node.sctl("deploy", "-f", node.file("shop.yaml", later))
+            #expect(try await node.run("scale", "shop.main", "1").errors.contains("was pushed with the role deploy"))
             #expect(try await node.images().first { $0.name.hasPrefix("bank.") }?.digest == secret.target.digest)
         }
     }
