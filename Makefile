@@ -1,4 +1,4 @@
-# The tasks of this project. `make` alone lists them.
+# The tasks of this project. `make help` lists them.
 
 N ?= 3
 
@@ -8,17 +8,21 @@ STELLAR_COMMIT := $(shell scripts/commit.sh)
 endif
 export STELLAR_COMMIT
 
-.PHONY: help build release demo demo-clean lab lab-clean test-unit test soak format lint docs bench generate sim sim-report
+.DEFAULT_GOAL := release
+.PHONY: help build release docker-build package test-vm demo demo-clean lab lab-clean test-unit test soak format lint docs bench generate sim sim-report
 
 help:
-	@echo 'make build       builds stellar, sctl and their helper binaries (debug)'
-	@echo 'make release     builds static, stripped binaries in bin/'
+	@echo 'make             builds release binaries in bin/ (also: make release)'
+	@echo 'make docker-build  does the same in a container; DOCKER=podman or DOCKER=buildah chooses another builder'
+	@echo 'make package     builds a .deb and a tarball in dist/'
+	@echo 'make build       builds debug binaries in .build/debug'
 	@echo 'make demo        runs an app on this machine, from nothing (root)'
 	@echo 'make demo-clean  removes everything that make demo made'
 	@echo 'make lab         starts a cluster of N=3 hosts on this machine, for hands-on use (root)'
 	@echo 'make lab-clean   removes it'
 	@echo 'make test-unit   runs the unit tests, in about two minutes once built'
 	@echo 'make test        runs every test, on real containerd, CNI and registry (root)'
+	@echo 'make test-vm     tests installs, upgrades and reboots on two virtual machines (root)'
 	@echo 'make soak        runs the fault tests in their long form: SOAK=10 (minutes for each random one; root)'
 	@echo 'make bench       measures speed and size, as ratios against peers in the same run (root)'
 	@echo 'make sim         simulates clusters: SEEDS=1-1000 (without: new seeds), NODES=100 (of gossip and stores)'
@@ -37,6 +41,12 @@ build:
 release:
 	@scripts/release.sh
 
+docker-build:
+	$(or $(DOCKER),docker) build --build-arg STELLAR_COMMIT=$(STELLAR_COMMIT) --output type=local,dest=bin .
+
+package: release
+	@scripts/package.sh
+
 demo:
 	@scripts/demo.sh
 
@@ -54,6 +64,10 @@ test-unit:
 
 test:
 	@scripts/test.sh
+
+test-vm:
+	@scripts/release.sh stellar sctl
+	@scripts/test-vm.sh
 
 soak:
 	@scripts/soak.sh $(or $(SOAK),10)

@@ -65,7 +65,6 @@ let package = Package(
     products: [
         .executable(name: "stellar", targets: ["stellar"]),
         .executable(name: "sctl", targets: ["sctl"]),
-        .executable(name: "stellar-cni-ipam", targets: ["stellar-cni-ipam"]),
         .executable(name: "stellar-log", targets: ["stellar-log"]),
         .executable(name: "stellar-simulator", targets: ["stellar-simulator"]),
         .executable(name: "gossip-node", targets: ["gossip-node"]),
@@ -89,14 +88,16 @@ let package = Package(
     dependencies: dependencies,
     targets: [
         // Executables: parse, wire, render.
-        executable("stellar", ["StellarAPI", "StellarDaemon", "StellarCore", argumentParser, logging]),
+        executable(
+            "stellar",
+            [
+                "StellarAPI", "StellarCore", "StellarDaemon", "StellarNet", "StellarRPC", "StellarRPCProtobuf",
+                argumentParser, logging, protobuf,
+            ] + nio
+        ),
         executable("sctl", ["StellarCLI"]),
         executable("stellar-simulator", ["StellarSimulator", argumentParser]),
         executable("stellar-log", ["StellarLogs"]),
-        executable(
-            "stellar-cni-ipam",
-            ["StellarAPI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarNet", logging, protobuf] + nio
-        ),
         // A bare node, for tests and measurements.
         executable("gossip-sim", ["StellarGossip", "StellarStore", "StellarTestKit", argumentParser]),
         executable("gossip-node", ["StellarGossip", logging] + nio),
@@ -106,8 +107,8 @@ let package = Package(
         library(
             "StellarCLI",
             [
-                "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC", "StellarRPCProtobuf",
-                "StellarYAML", argumentParser, logging, protobuf,
+                "CStellarPackaging", "StellarAPI", "StellarCompose", "StellarCore", "StellarPlatform", "StellarRPC",
+                "StellarRPCProtobuf", "StellarYAML", argumentParser, logging, protobuf,
             ] + nio
         ),
 
@@ -190,6 +191,7 @@ let package = Package(
         system("CZlib", "zlib", apt: "zlib1g-dev"),
         .target(name: "CCurl", cSettings: [.define("_GNU_SOURCE")]),
         .target(name: "CStellarLinux", cSettings: [.define("_GNU_SOURCE")]),
+        .target(name: "CStellarPackaging"),
         .target(name: "CStellarVersion", cSettings: [.define("STELLAR_COMMIT", to: "\"\(commit)\"")]),
 
         // Fixtures: real containerd, registry, images and network namespaces for the tests.
@@ -223,7 +225,7 @@ let package = Package(
             "StellarNetTests",
             [
                 "StellarNet", "StellarTestKit", "StellarCore", "CStellarLinux", "StellarAPI", "StellarRPC",
-                "StellarRPCProtobuf", "stellar-cni-ipam", logging, protobuf, subprocess,
+                "StellarRPCProtobuf", "stellar", logging, protobuf, subprocess,
             ] + nio
         ),
         tests("StellarGossipTests", ["StellarGossip", "StellarTestKit", "gossip-node", logging] + nio),
@@ -266,7 +268,7 @@ let package = Package(
             "IntegrationTests",
             [
                 "StellarAPI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", "StellarStorage", "StellarStore",
-                "StellarTestKit", "stellar", "sctl", "stellar-cni-ipam", "stellar-lab", "stellar-log", protobuf,
+                "StellarTestKit", "stellar", "sctl", "stellar-lab", "stellar-log", protobuf,
                 subprocess,
             ] + nio,
             exclude: ["webapp"]

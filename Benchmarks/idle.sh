@@ -26,7 +26,7 @@ at_rest() {
 sleep 2
 at_rest "idle daemon" 25 2
 
-for binary in stellar sctl stellar-cni-ipam; do
+for binary in stellar sctl; do
     size=$(stat -c %s "$bin/$binary")
     printf '%-44s %8.1f MB\n' "size of $binary" "$(awk -v s="$size" 'BEGIN {print s / 1e6}')"
 done

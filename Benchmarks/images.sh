@@ -12,6 +12,8 @@ nodes=${1:-10}
 deploys=${2:-300}
 lab_setup "$nodes"
 registry=10.77.0.254:5000
+# buildah makes an image name of a layout's path, which therefore must be in lower case.
+cd "$work"
 
 in_hub() { nsenter --net="/run/netns/${prefix}hub" -- "$@"; }
 # sent HOST DEVICE: the bytes that an interface has sent. HOST is a command such as in_hub.
@@ -26,7 +28,7 @@ image() {
     buildah copy --quiet "$container" "$work/data" "/$RANDOM" > /dev/null
     buildah copy --quiet "$container" /bin/busybox /busybox > /dev/null
     rm -rf "${work:?}/$1"
-    buildah commit --quiet --rm --disable-compression=false "$container" "oci:$work/$1" > /dev/null
+    buildah commit --quiet --rm --disable-compression=false "$container" "oci:$1" > /dev/null
 }
 
 # deploy IMAGE REPLICAS
@@ -45,16 +47,16 @@ quietly on 0 images push "$work/base" --name large:0
 ours=() theirs=()
 for round in 1 2 3 4 5; do
     # The new layer has 1 MB, and the base image has busybox.
-    container=$(buildah from --quiet "oci:$work/base")
+    container=$(buildah from --quiet "oci:base")
     head -c 1000000 /dev/urandom > "$work/data"
     buildah copy --quiet "$container" "$work/data" /changed > /dev/null
-    buildah commit --quiet --rm --disable-compression=false "$container" "oci:$work/changed$round" > /dev/null
+    buildah commit --quiet --rm --disable-compression=false "$container" "oci:changed$round" > /dev/null
     sync
     t0=$(now_ms); summary=$(on 0 images push --progress none "$work/changed$round" --name "large:$round"); t1=$(now_ms)
     # With a new cache and repository, skopeo cannot reuse the layers of an earlier round.
     rm -rf "$work/lab/registry/storage/docker/registry/v2/blobs"
     quietly in_hub unshare --mount sh -c 'mount -t tmpfs none /var/lib/containers && exec "$@"' - \
-        skopeo copy --dest-tls-verify=false "oci:$work/changed$round" "docker://$registry/large$round"
+        skopeo copy --dest-tls-verify=false "oci:changed$round" "docker://$registry/large$round"
     t2=$(now_ms)
     ours+=($((t1 - t0))) theirs+=($((t2 - t1)))
     rm -rf "$work/changed$round"
@@ -64,7 +66,7 @@ echo "  sctl $(median "${ours[@]}") ms, skopeo $(median "${theirs[@]}") ms: rati
 
 for name in ours theirs; do
     image layout scratch 98
-    quietly in_hub skopeo copy --dest-tls-verify=false "oci:$work/layout" "docker://$registry/$name"
+    quietly in_hub skopeo copy --dest-tls-verify=false "oci:layout" "docker://$registry/$name"
 done
 in_hub tc qdisc add dev bridge root tbf rate 100mbit burst 256kb latency 100ms
 before=$(sent in_hub bridge)

@@ -8,7 +8,9 @@
 # folder with the programs, to use instead of building them.
 
 namespace=${STELLAR_DEMO_NAME:-stellar-demo}
-bin=${STELLAR_DEMO_BIN:-bin}
+prebuilt=${STELLAR_DEMO_BIN:-}
+if [ -z "$prebuilt" ] && [ -x /usr/bin/stellar ] && [ -x /usr/bin/sctl ]; then prebuilt=/usr/bin; fi
+bin=${prebuilt:-.build/debug}
 demo=/var/lib/$namespace
 run=/run/$namespace
 bridge=stellar0

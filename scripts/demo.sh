@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# demo.sh: runs an app on this machine, from nothing (`make demo`). Installs missing packages, builds, starts a registry (and
+# demo.sh: runs an app on this machine, from nothing (`make demo`). Installs missing packages, builds (unless Stellar's
+# package is installed), starts a registry (and
 # containerd, unless it runs), and runs the commands of the README. Leaves the app running; `make demo-clean` removes all of it.
 #
 # Can run again, also after it was interrupted: it uses what runs already, and replaces the daemon by the new build.
@@ -35,12 +36,15 @@ check_free() {
 
 get_programs() {
     step "Packages"
-    if [ -n "${STELLAR_DEMO_BIN:-}" ]; then scripts/packages.sh run demo; else scripts/packages.sh build run demo; fi
+    if [ -n "$prebuilt" ]; then scripts/packages.sh run demo; else scripts/packages.sh build run demo; fi
     echo "all installed"
     check_free
-    [ -z "${STELLAR_DEMO_BIN:-}" ] || return 0
+    [ -z "$prebuilt" ] || return 0
     step "Build (the first one takes some minutes)"
-    scripts/release.sh
+    scripts/swift-version.sh
+    # A debug build takes about half as long as a release build, and `make test` reuses it.
+    local product
+    for product in stellar sctl stellar-log; do swift build "${lean_build[@]}" --product $product 8>&-; done
 }
 
 prepare_directories() {
@@ -198,8 +202,9 @@ show "$bin/sctl" --addr "$api" apps inspect example
 show "$bin/sctl" --addr "$api" nameserver list
 step "Talking to it by its name"
 talk_to_redis
-step "A web page, by HTTPS"
-show "$bin/sctl" --addr "$api" deploy -f ./Examples/web.conf
+step "A compose file, served over HTTPS"
+show cat ./Examples/hello/compose.yaml
+show "$bin/sctl" --addr "$api" deploy -f ./Examples/hello/compose.yaml
 visit_page
 
 cat <<TEXT

@@ -5,7 +5,7 @@
 #
 # LAB_FLAGS: flags of every `stellar server`
 # LAB_CONTAINERD: each (one containerd per host, the default), shared or none
-# STELLAR_PROGRAMS: a folder with the three programs, to use instead of the debug build
+# STELLAR_PROGRAMS: a folder with stellar and sctl, to use instead of the debug build
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -24,7 +24,7 @@ case ${1:-} in
         [[ ${2:-3} =~ ^[0-9]+$ ]] || fail "N must be a number of nodes, not '$2'"
         scripts/packages.sh build run demo
         scripts/swift-version.sh
-        for product in stellar sctl stellar-log stellar-cni-ipam stellar-lab; do
+        for product in stellar sctl stellar-log stellar-lab; do
             [ "$product" = stellar-lab ] || [ -z "${STELLAR_PROGRAMS:-}" ] || continue
             swift build "${lean_build[@]}" --product "$product" 8>&-
         done

@@ -23,3 +23,16 @@ quietly() {
     [ $status = 0 ] || printf '%s\n' "$output" >&2
     return $status
 }
+
+# check WHAT COMMAND...: runs one test. If it fails, this prints its output and increments `failures`.
+check() {
+    local what=$1 suite=${0##*/test-} output
+    shift
+    if output=$("$@" 2>&1); then
+        echo "ok    ${suite%.sh}: $what"
+    else
+        echo "FAIL  ${suite%.sh}: $what"
+        sed 's/^/    /' <<< "$output"
+        failures=$((failures + 1))
+    fi
+}

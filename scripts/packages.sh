@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# packages.sh SET...: installs the missing Debian packages of the sets (build, unit, run, demo, test, bench).
+# packages.sh SET...: installs the missing Debian packages of the sets (build, unit, run, demo, package, test, vm, bench).
 #
 # Does nothing, and does not run apt, if all of them are installed. Services of the packages (redis, a registry, Serf) do not
 # start, neither now nor at the next boot: the demo and the tests start their own.
@@ -13,11 +13,14 @@ build="binutils ca-certificates git libc6-dev libncurses6 libstdc++-12-dev libuu
     libcurl4-openssl-dev libnghttp2-dev libseccomp-dev libsqlite3-dev libssl-dev libyaml-dev pkg-config zlib1g-dev"
 # Programs that unit tests start without checking that they are installed.
 unit="curl iproute2 openssl procps python3 rsync tzdata zstd"
-run="ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 procps rsync runc tzdata zstd"
+run="ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 procps rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry nftables redis-server redis-tools"
-test="$demo buildah chromium e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn ldnsutils libnss3-tools musl-tools
+package="binutils dpkg-dev python3"
+test="$demo $package buildah chromium e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn ldnsutils libnss3-tools lintian musl-tools
     libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd tini
     wireguard-go wireguard-tools zsh zstd"
+vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
+    redis-server redis-tools"
 bench="$test dnsmasq-base dnsperf iperf3 skopeo unbound wrk"
 # Packages that Debian starts as services.
 services="caddy docker-registry nginx postgresql redis-server serf unbound"
@@ -33,8 +36,10 @@ for set in "$@"; do
         run) wanted+=" $run" ;;
         demo) wanted+=" $demo" ;;
         test) wanted+=" $test" ;;
+        package) wanted+=" $package" ;;
+        vm) wanted+=" $vm" ;;
         bench) wanted+=" $bench" ;;
-        *) fail "unknown set '$set'; the sets are build, unit, run, demo, test and bench" ;;
+        *) fail "unknown set '$set'; the sets are build, unit, run, demo, package, test, vm and bench" ;;
     esac
 done
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# release.sh: builds stripped release binaries in bin/, with Swift's libraries linked in.
+# release.sh [PRODUCT...]: builds stripped release binaries in bin/, with Swift's libraries linked in (`make`). The products are
+# stellar, sctl and stellar-simulator; the default is all three.
 #
 # The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, libyaml, zlib) stay dynamic: the distribution patches them.
 set -euo pipefail
@@ -16,20 +17,33 @@ mkdir -p "$static"
 libstdcxx=$(printf '%s\n' /usr/lib/gcc/*/*/libstdc++.a | sort -V | tail -n 1)
 [ -e "$libstdcxx" ] || { echo "release: found no /usr/lib/gcc/*/*/libstdc++.a; install it with: scripts/packages.sh build" >&2; exit 1; }
 ln -sf "$libstdcxx" "$static/libstdc++.a"
-# Smaller, and faster to start: no exported symbols, equal functions merged, relocations packed (RELR: glibc 2.36, Debian 12).
+# Smaller, and faster to start: no exported symbols, and equal functions merged. Packed relocations (RELR) would need glibc 2.36,
+# which Ubuntu 22.04 does not have.
 link=(
-    -Xswiftc -use-ld=lld -Xlinker --icf=safe -Xlinker -z -Xlinker pack-relative-relocs
+    -Xswiftc -use-ld=lld -Xlinker --icf=safe
     -Xlinker "--version-script=$PWD/scripts/exported-symbols.map"
     -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
 )
-for product in stellar sctl stellar-log stellar-cni-ipam stellar-simulator; do
-    swift build -c release --static-swift-stdlib "${link[@]}" --scratch-path .build-release --product "$product"
-done
+
+# build PRODUCT: leaves a stripped copy in .build-release/PRODUCT.
+build() {
+    swift build -c release --static-swift-stdlib -debug-info-format none "${link[@]}" --scratch-path .build-release --product "$1"
+    strip -o ".build-release/$1" ".build-release/release/$1"
+}
+
+[ $# -gt 0 ] || set -- stellar sctl stellar-simulator
 mkdir -p bin
-for product in stellar sctl stellar-log stellar-cni-ipam stellar-simulator; do
-    install -m 755 ".build-release/release/$product" "bin/$product.new"
-    strip "bin/$product.new"
-    mv "bin/$product.new" "bin/$product"
+for product in "$@"; do
+    build "$product"
+    if [ "$product" = stellar ]; then
+        build stellar-log
+        scripts/bundle.sh .build-release/stellar .build-release/stellar-log bin/stellar
+        # The daemon does not need this link, but the original's installation steps copy it.
+        ln -sf stellar bin/stellar-cni-ipam
+        rm -f bin/stellar-log
+    else
+        mv ".build-release/$product" bin/
+    fi
 done
 ls -l bin

@@ -27,19 +27,6 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failures=0
 
-# check WHAT COMMAND...: prints one line; if the command fails, its output, too.
-check() {
-    local what=$1 output
-    shift
-    if output=$("$@" 2>&1); then
-        echo "ok    demo: $what"
-    else
-        echo "FAIL  demo: $what"
-        sed 's/^/    /' <<< "$output"
-        failures=$((failures + 1))
-    fi
-}
-
 # Everything that a demo could leave behind, one thing a line.
 state() (
     set +e
@@ -88,7 +75,7 @@ check "inspects the app" shows first '^  Name: example\.redis$'
 check "shows the record" shows first '^example\.redis\.stellar +A +172\.16\.0\.[0-9]+ +nil$'
 check "queries the nameserver" shows first '^172\.16\.[23]\.[0-9]+$'
 check "gets the value from redis" shows first "^hello from $(hostname)\$"
-check "gets a page by HTTPS" shows first "^Hello from web\\.page\\.[01]\$"
+check "gets a page by HTTPS" shows first "^Hello from hello\\.web\\.[01]\$"
 check "says how to go on" shows first 'make demo-clean'
 task > "$work/task"
 check "runs again" demo second

@@ -164,6 +164,9 @@ extension Reconciler {
 
     private func observe(_ slot: Slot, isBegun: Bool) async throws -> SlotObservation {
         let container = try await runner.runtime.container(slot.id)
+        if container?.task?.isAlive != true, machines[slot.id]?.status.isOver != true {
+            try checkNotShuttingDown(slot.id)
+        }
         try await claim(slot, isRunning: container?.task?.isAlive == true)
         // Check that the replica's volumes are available now, before a later step removes its old container. Skip the check if
         // the container is up to date and is running or has stopped permanently, because it will not be started.

@@ -18,6 +18,7 @@ extension Reconciler {
 
     /// Creates the container and its task. Call ``prepare(temporary:_:)`` first.
     package func make(temporary slot: Slot) async throws {
+        try checkNotShuttingDown(slot.id)
         let id = slot.id.description
         do {
             let address =

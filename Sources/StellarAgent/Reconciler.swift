@@ -64,6 +64,7 @@ package actor Reconciler {
     /// reconciles its app and reports the result to the user.
     package var commands: [String: Int] = [:]
     var isRecovered = false
+    var isShuttingDown = false
     /// Why the last resync found this node unable to run containers (a containerd error or a full disk); nil if it found no
     /// problem.
     package private(set) var problem: String?

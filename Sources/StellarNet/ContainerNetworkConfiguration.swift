@@ -19,8 +19,7 @@ package struct ContainerNetworkConfiguration: Sendable, Hashable {
     package var network: IPv4Subnet?
     /// The directories of CNI plugins, in the order of search.
     package var pluginPaths = CNIPluginPaths.standard
-    /// The daemon's directory, searched first for `stellar-cni-ipam` and for no other plugin: `/usr/sbin/bridge` is a tool of
-    /// iproute2.
+    /// The directory that is searched first for `stellar-cni-ipam`. No other plugin is looked up there.
     package var ownPluginDirectory: String?
     /// The time limit of one run of a plugin.
     package var pluginTimeout = CNIPlugin.standardTimeout

@@ -57,17 +57,18 @@ extension stat {
 }
 
 #if canImport(Darwin)
-/// Initializes the file actions of posix_spawn(3). Call `posix_spawn_file_actions_destroy` when you are done.
-package func makeSpawnActions() -> posix_spawn_file_actions_t? {
-    var actions: posix_spawn_file_actions_t?
-    posix_spawn_file_actions_init(&actions)
-    return actions
-}
+package typealias SpawnActions = posix_spawn_file_actions_t?
 #else
+package typealias SpawnActions = posix_spawn_file_actions_t
+#endif
+
 /// Initializes the file actions of posix_spawn(3). Call `posix_spawn_file_actions_destroy` when you are done.
-package func makeSpawnActions() -> posix_spawn_file_actions_t {
-    var actions = posix_spawn_file_actions_t()
+package func makeSpawnActions() -> SpawnActions {
+    #if canImport(Darwin)
+    var actions: SpawnActions = nil
+    #else
+    var actions = SpawnActions()
+    #endif
     posix_spawn_file_actions_init(&actions)
     return actions
 }
-#endif

@@ -10,16 +10,10 @@ struct DoctorCommand: AsyncParsableCommand {
             "Changes nothing. Works with and without a running daemon. Exits with 1 if there is a problem; warnings do not count."
     )
 
-    @Option(help: "The daemon's configuration file.") var config: String?
+    @OptionGroup var settings: ConfigurationOption
 
     func run() async throws {
-        let findings: [Finding]
-        do {
-            findings = await HostDoctor.examine(for: try DefaultConfiguration.load(file: config, flags: ServerFlags()))
-        } catch {
-            StandardErrorLog.fatal("\(error)")
-            throw ExitCode(ExitStatus(of: error).rawValue)
-        }
+        let findings = await HostDoctor.examine(for: try settings.load())
         for finding in findings {
             print(
                 finding.grade.rawValue + String(repeating: " ", count: 9 - finding.grade.rawValue.count) + finding.text

@@ -6,9 +6,10 @@ import StellarDaemon
 struct Server: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Run the daemon until SIGTERM or SIGINT.",
-        discussion:
-            "Flags have precedence over the file of --config. Containers continue to run when the daemon stops. Files of "
-            + "certificates are read again when they change; SIGHUP does so at once."
+        discussion: """
+            Flags override the configuration file. Containers keep running when the daemon stops. To drain and stop them first, \
+            send SIGUSR1. Certificate files are reloaded when they change, and on SIGHUP.
+            """
     )
 
     @ParentCommand var parent: Stellar
@@ -129,7 +130,7 @@ struct Server: AsyncParsableCommand {
         }
     }
 
-    private var flags: ServerFlags {
+    var flags: ServerFlags {
         var flags = ServerFlags()
         (flags.nodeName, flags.dataDirectory, flags.stateDirectory) = (nodeName, dataDir, stateDir)
         (flags.bridge, flags.agentAddress, flags.agentPort) = (bridge, agentAddr, agentPort)

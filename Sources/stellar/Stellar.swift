@@ -1,6 +1,7 @@
 import ArgumentParser
 import StellarAPI
 import StellarDaemon
+import StellarNet
 
 /// The daemon's command line: flags and verbs, no logic.
 @main
@@ -9,9 +10,17 @@ struct Stellar: AsyncParsableCommand {
         commandName: "stellar",
         abstract: "A cluster of container hosts without a master: the daemon of one node.",
         version: "stellar version \(StellarVersion.description)",
-        subcommands: [Server.self, Config.self, DoctorCommand.self, NameserverCommand.self, ProxyNamesCommand.self]
+        subcommands: [
+            Server.self, Config.self, DoctorCommand.self, HealthCommand.self, NameserverCommand.self,
+            ProxyNamesCommand.self,
+        ]
     )
 
     @Flag(name: [.customShort("D"), .long], help: "Log everything.")
     var debug = false
+
+    static func main() async {
+        let name = CommandLine.arguments.first?.split(separator: "/").last ?? ""
+        if name == IPAMPluginRequest.program { IPAMPlugin.run() } else { await main(nil) }
+    }
 }

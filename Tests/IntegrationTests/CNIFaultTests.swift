@@ -122,7 +122,6 @@ struct CNIFaultTests {
             try await bridgeOfOthers(host, file, before)
             try await takenPort(host, file, before)
             try await hanging(host, plugins, file, before)
-            try await ownPluginMissing(host, plugins, file, before)
             try await exhaustedSubnet(host, file)
         }
     }
@@ -246,27 +245,6 @@ struct CNIFaultTests {
         let list = try await host.sctl("nameserver", "list")
         let line = try #require(list.split(separator: "\n").first { $0.hasPrefix("net.main.0.stellar") }, "\(list)")
         return try #require(line.split(separator: " ").dropFirst(2).first.map(String.init))
-    }
-
-    /// A daemon that was installed without its plugin.
-    private func ownPluginMissing(
-        _ host: StellarHost,
-        _ plugins: Plugins,
-        _ file: String,
-        _ before: String
-    ) async throws {
-        await host.stop()
-        let folder = "\(host.directory)/bin"
-        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
-        try FileManager.default.copyItem(atPath: BuiltProduct.path("stellar"), toPath: "\(folder)/stellar")
-        host.program = "\(folder)/stellar"
-        try await host.start()
-        let names = [
-            "CNI plugin stellar-cni-ipam", "\(folder), \(plugins.directory)", "stellar daemon",
-        ]
-        try await expectFailure(host, file, naming: names, before: before)
-        symlink(BuiltProduct.path("stellar-cni-ipam"), "\(plugins.directory)/stellar-cni-ipam")
-        try await expectSuccess(host, file, before: before)
     }
 
     private func bridgeOfOthers(_ host: StellarHost, _ file: String, _ before: String) async throws {

@@ -10,10 +10,13 @@ struct DoctorOnHostTests {
             let settings = ["ContainerdAddr": host.containerd.address, "StateDir": host.stateDirectory]
             let text = String(decoding: try JSONEncoder().encode(settings), as: UTF8.self)
             let file = try host.file("stellar.json", text)
-            let running = try await ChildProcess.run(BuiltProduct.path("sctl"), ["doctor", "--config", file])
+            let running = try await ChildProcess.run(BuiltProduct.path("sctl"), ["doctor"])
             let all = ["the kernel has overlayfs, bridges", "installed: runc, iptables", "responds", "the daemon runs"]
             for words in all { #expect(running.output.contains(words), "\(running)") }
             #expect(running.status == (running.output.contains("\nproblem") ? 1 : 0), "\(running)")
+
+            #expect(!running.output.contains("belongs to"), "\(running)")
+            #expect(try await ChildProcess.check(BuiltProduct.path("stellar"), ["health"]).hasPrefix("peers: 0"))
 
             await host.stop()
             await host.containerd.stop()

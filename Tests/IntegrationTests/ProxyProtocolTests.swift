@@ -149,7 +149,7 @@ struct ProxyProtocolTests {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
-            let programs = ["stellar", "stellar-log", "stellar-cni-ipam"].map(BuiltProduct.path)
+            let programs = ["stellar", "stellar-log"].map(BuiltProduct.path)
             try await ChildProcess.check("cp", programs + [first.directory])
             for node in cluster.nodes { node.usePrograms(in: first.directory) }
             try await cluster.form(["--insecure"])

@@ -2,21 +2,16 @@ import Glibc
 import StellarTestKit
 import Testing
 
-/// The unit of `Docs/Operations.md`.
+/// The systemd unit in `Packaging/`.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ServiceUnitTests {
     @Test func systemdRatesItOK() async throws {
-        try await TemporaryDirectory.with { directory in
-            let document = #filePath.replacing(
-                "Tests/IntegrationTests/ServiceUnitTests.swift",
-                with: "Docs/Operations.md"
-            )
-            let unit = try await ChildProcess.check("sed", ["-n", #"/^\[Unit/,/^WantedBy/p"#, document])
-            let path = "\(directory)/stellar.service"
-            try TemporaryDirectory.write(unit.utf8, to: path)
-            let rating = try await ChildProcess.check("systemd-analyze", ["security", "--offline=true", path])
-            #expect(rating.split(separator: "\n").last?.contains(" OK") == true, "\(rating)")
-        }
+        let path = #filePath.replacing(
+            "Tests/IntegrationTests/ServiceUnitTests.swift",
+            with: "Packaging/stellar.service"
+        )
+        let rating = try await ChildProcess.check("systemd-analyze", ["security", "--offline=true", path])
+        #expect(rating.split(separator: "\n").last?.contains(" OK") == true, "\(rating)")
     }
 
     /// As systemd does it: the host's mounts are shared, and the daemon's follow them.

@@ -10,6 +10,7 @@ struct DoctorTests {
         host.programs = [.init(name: "runc", remedy: "apt-get install runc", isThere: true)]
         host.controllers = ["cpu", "io", "memory", "pids"]
         host.containerd = .version("1.6.20~ds1")
+        host.runcVersion = "1.2.8"
         host.space = [.init(path: "/var/lib/stellar", bytes: 10 << 30)]
         host.link = .init(interface: "eth0", packetBytes: 1500)
         return host
@@ -33,7 +34,11 @@ struct DoctorTests {
             (.problem, "containerd does not respond", { $0.containerd = .failed("containerd does not respond") }),
             (.warning, "has 100 MiB free", { $0.space[0].bytes = 100 << 20 }),
             (.warning, "packets of 1000 bytes", { $0.link?.packetBytes = 1000 }),
-            (.warning, "clock", { $0.isClockSynchronized = false }),
+            (.warning, "clock is not", { $0.isClockSynchronized = false }),
+            (.warning, "cannot check whether the clock", { $0.isClockSynchronized = nil }),
+            (.warning, "CVE-2024-21626", { $0.runcVersion = "1.1.5+ds1" }),
+            (.warning, "escapes: CVE-2025-31133", { $0.runcVersion = "1.3.2" }),
+            (.warning, "without an AppArmor profile", { $0.hasAppArmorProfile = false }),
             (.warning, "iptables-legacy", { $0.hasBothFirewalls = true }),
             (.problem, "forwards no packets", { $0.isForwarding = false }),
             (

@@ -6,6 +6,7 @@ let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "access": fuzzAccess,
     "appfile": fuzzAppFile,
     "archive": fuzzArchive,
+    "host": fuzzHost,
     "yaml": fuzzYAML,
     "compose": fuzzCompose,
     "interpolation": fuzzInterpolation,

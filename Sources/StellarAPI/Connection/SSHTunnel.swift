@@ -28,6 +28,27 @@ package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
             return nil
         }
     }
+
+    /// The arguments of ssh, up to the remote command.
+    package var arguments: [String] {
+        var words = ["-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5"]
+        if let port { words += ["-p", port] }
+        // In a script or a shell completion, nobody can answer a prompt.
+        if isatty(STDERR_FILENO) != 1 { words += ["-o", "BatchMode=yes"] }
+        return words + [destination]
+    }
+
+    /// Creates a private directory whose path is short enough for a Unix socket.
+    package static func makeControlDirectory() throws(StellarEndpointError) -> String {
+        var template = Array("/tmp/sctl-XXXXXX".utf8CString)
+        guard mkdtemp(&template) != nil else {
+            throw StellarEndpointError(
+                .invalid,
+                "cannot create a directory in /tmp: \(String(cString: strerror(errno)))"
+            )
+        }
+        return String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
+    }
 }
 
 /// Forwards the socket of a daemon on another host through `ssh`, which uses its own keys and configuration, and may ask for a
@@ -49,20 +70,10 @@ final class SSHTunnel {
 
     /// - Throws: ``StellarEndpointError`` where ssh ends; it has said why.
     static func open(_ host: SSHHost) async throws -> SSHTunnel {
-        var template = Array("/tmp/sctl-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else {
-            throw StellarEndpointError(.invalid, "cannot make a folder in /tmp: \(String(cString: strerror(errno)))")
-        }
-        let folder = String(decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        var words = [
-            "ssh", "-T", "-o", "ExitOnForwardFailure=yes", "-o", "ControlPath=none", "-o", "ConnectTimeout=10",
-        ]
-        words += ["-o", "ServerAliveInterval=5"]
-        if let port = host.port { words += ["-p", port] }
-        // Nobody is there to answer: a script, or a shell that completes a name.
-        if isatty(STDERR_FILENO) != 1 { words += ["-o", "BatchMode=yes"] }
+        let folder = try SSHHost.makeControlDirectory()
+        var words = ["ssh", "-o", "ExitOnForwardFailure=yes", "-o", "ControlPath=none"]
         // The remote command prints "ready" when the tunnel is open.
-        words += ["-L", "\(folder)/socket:\(host.socket)", host.destination, "echo ready; exec cat"]
+        words += ["-L", "\(folder)/socket:\(host.socket)"] + host.arguments + ["echo ready; exec cat"]
         let command = words.map(\.shellQuoted).joined(separator: " ")
         // What ssh prints goes to a file, as standard output is for results. The shell tidies up, also where sctl is killed.
         let script = "trap : INT TERM HUP; \(command) > '\(folder)/ready'; rm -rf '\(folder)'"

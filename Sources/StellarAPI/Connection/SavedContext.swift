@@ -10,10 +10,14 @@ package struct SavedContext: Sendable {
 
     package static let defaultName = "default"
     private static let (header, mark) = ("stellar context", "address: ")
+    /// Begins a line such as `node: ssh://root@10.0.1.33 web-1`.
+    private static let nodeMark = "node: "
 
     package var name: String
     package var path: String
     package var content: Content
+    /// The SSH address of each node that was installed from this machine, by node name.
+    package var nodes: [String: SSHHost] = [:]
 
     /// For people: where it leads.
     package var target: String {
@@ -26,8 +30,22 @@ package struct SavedContext: Sendable {
     package func endpoint() throws(StellarEndpointError) -> StellarEndpoint {
         switch content {
         case .login(let login): return StellarEndpoint.of(login, path: path)
-        case .address(let address): return try StellarEndpoint(address)
+        case .address(let address):
+            var endpoint = try StellarEndpoint(address)
+            endpoint.otherHosts = nodes.sorted { $0.key < $1.key }.map(\.value).filter { $0 != endpoint.ssh }
+            return endpoint
         }
+    }
+
+    /// Records a node's SSH address, or forgets it if `host` is nil. The context must have been saved with an address.
+    package func setHost(_ host: SSHHost?, of node: String) throws(StellarEndpointError) {
+        guard case .address(var address) = content, let folder = Self.folder else { return }
+        var nodes = nodes
+        nodes[node] = host
+        let sorted = nodes.sorted { $0.key < $1.key }
+        if address == self.nodes[node]?.description { address = (host ?? sorted.first?.value)?.description ?? address }
+        let lines = [Self.header, Self.mark + address] + sorted.map { "\(Self.nodeMark)\($0.value) \($0.key)" }
+        try Self.write(Array((lines.joined(separator: "\n") + "\n").utf8), name, in: "\(folder)/contexts")
     }
 
     // MARK: Files
@@ -44,7 +62,12 @@ package struct SavedContext: Sendable {
         if let login = LoginFile(text) { return SavedContext(name: name, path: path, content: .login(login)) }
         let lines = text.split(separator: "\n")
         guard lines.first == header[...], let line = lines.first(where: { $0.hasPrefix(mark) }) else { return nil }
-        return SavedContext(name: name, path: path, content: .address(String(line.dropFirst(mark.count))))
+        var context = SavedContext(name: name, path: path, content: .address(String(line.dropFirst(mark.count))))
+        for line in lines where line.hasPrefix(nodeMark) {
+            let words = line.split(separator: " ", maxSplits: 2)
+            if words.count == 3 { context.nodes[String(words[2])] = SSHHost(String(words[1])) }
+        }
+        return context
     }
 
     /// The one in use; nil without any.
@@ -77,9 +100,10 @@ package struct SavedContext: Sendable {
         return names.filter { !$0.hasPrefix(".") }.sorted().compactMap { read("\(folder)/contexts/\($0)", name: $0) }
     }
 
-    private static func check(_ name: String) throws(StellarEndpointError) {
+    /// - Throws: ``StellarEndpointError`` if a context cannot have this name.
+    package static func check(_ name: String) throws(StellarEndpointError) {
         guard !name.isEmpty, !name.hasPrefix("."), !name.contains("/"), name.utf8.count < 100 else {
-            throw StellarEndpointError(.invalid, "\"\(name)\" is no name of a context; use letters and digits")
+            throw StellarEndpointError(.invalid, "invalid context name \"\(name)\": use letters, digits and hyphens")
         }
     }
 

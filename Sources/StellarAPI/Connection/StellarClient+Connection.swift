@@ -27,7 +27,7 @@ extension StellarClient {
         _ body: (StellarClient) async throws -> Result
     ) async throws -> Result {
         // nil: the node cannot be reached, and there are others.
-        func run(_ endpoint: StellarEndpoint) async throws -> Result? {
+        func run(_ endpoint: StellarEndpoint, isLast: Bool) async throws -> Result? {
             var configuration = configuration
             configuration.tls = endpoint.tls
             let rpc = RPCClient(
@@ -39,7 +39,7 @@ extension StellarClient {
             let client = StellarClient(rpc, options: options)
             do {
                 // Not by a call of the body: it must not begin again at another node.
-                let isReachable = endpoint.next == nil ? true : try await client.isReachable(at: endpoint)
+                let isReachable = isLast ? true : try await client.isReachable(at: endpoint)
                 let result = isReachable ? try await body(client) : nil
                 await rpc.close()
                 return result
@@ -48,28 +48,33 @@ extension StellarClient {
                 throw error
             }
         }
-        var endpoint = endpoint
-        var tunnel: SSHTunnel?
-        defer { tunnel?.close() }
-        if let host = endpoint.ssh {
-            let opened = try await SSHTunnel.open(host)
-            (tunnel, endpoint) = (opened, endpoint.through(opened))
-        }
-        while true {
+        func run(through host: SSHHost, isLast: Bool) async throws -> Result? {
+            let tunnel: SSHTunnel
+            do { tunnel = try await SSHTunnel.open(host) } catch is StellarEndpointError where !isLast { return nil }
+            defer { tunnel.close() }
             do {
-                if let result = try await run(endpoint) { return result }
-            } catch let error as RPCError {
-                guard let tunnel, error.code == .unavailable, error.message.contains(tunnel.socket) else { throw error }
-                throw StellarEndpointError(.unavailable, "no daemon responds at \(tunnel.host)")
+                return try await run(endpoint.through(tunnel), isLast: isLast)
+            } catch let error as RPCError where error.code == .unavailable && error.message.contains(tunnel.socket) {
+                throw StellarEndpointError(.unavailable, "no daemon responds at \(host)")
             }
-            endpoint = endpoint.next ?? endpoint
+        }
+        let hosts = endpoint.ssh.map { [$0] + endpoint.otherHosts } ?? []
+        for (index, host) in hosts.enumerated() {
+            if let result = try await run(through: host, isLast: index == hosts.count - 1) { return result }
+        }
+        var node = endpoint
+        while true {
+            if let result = try await run(node, isLast: node.next == nil) { return result }
+            node = node.next ?? node
         }
     }
 
     private func isReachable(at endpoint: StellarEndpoint) async throws -> Bool {
+        // A tunnel accepts the connection even if the daemon is down, so only a call can tell.
+        if case .unix = endpoint.address { return (try? await version()) != nil }
         do {
             try await rpc.connect(options: options)
-        } catch let error as RPCError where error.message.hasPrefix("cannot connect to \(endpoint)") {
+        } catch let error as RPCError where error.tls == nil {
             return false
         }
         return true

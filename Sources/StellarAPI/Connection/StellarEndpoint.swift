@@ -20,6 +20,8 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
 
     /// The host that leads to it through ssh, with ``address`` there.
     package private(set) var ssh: SSHHost?
+    /// Other nodes of the same cluster, for when ``ssh`` or its daemon is down.
+    var otherHosts: [SSHHost] = []
 
     public var description: String { ssh.map { "\($0)" } ?? "\(address)" }
 

@@ -36,13 +36,7 @@ extension Reconciler {
     /// - Throws: if a container still uses a volume afterwards.
     func stopUsers(of ids: [VolumeID], because reason: String) async throws {
         try await recover()
-        let replicas = try await volumes.disk.users(of: ids).filter { !$0.isTemporary }
-        for id in replicas where machines[id]?.desired != nil { send(id) { $0.requestStop(because: reason) } }
-        // Wait until each replica has stopped, by queuing a request behind its stop. The results are ignored: starting the
-        // replica again is expected to fail, because its volumes are unavailable.
-        _ = await request(replicas.filter { machines[$0] != nil }, { _ in }) { machine, token in
-            machine.desired == nil ? machine.requestRemoval(token) : machine.request(.noticed, token)
-        }
+        await stop(try await volumes.disk.users(of: ids).filter { !$0.isTemporary }, because: reason)
         // Stop any remaining containers directly. Just after daemon startup, a replica's state machine may not know about the
         // running process yet, and then ignores the stop request.
         for id in try await volumes.disk.users(of: ids) where !id.isTemporary {

@@ -23,6 +23,11 @@ struct ClusterRemove: Verb {
     @Argument(help: "As 'cluster nodes' has it.") var node: String
 
     func run() async throws {
+        try await remove()
+        report(node, "removed")
+    }
+
+    func remove() async throws {
         try await withClient { client in
             try await client.access.removeNode(node)
             console.note("Removed node \(node). The remaining nodes refuse it and have a new gossip key.")
@@ -39,7 +44,6 @@ struct ClusterRemove: Verb {
                 }
             }
         }
-        report(node, "removed")
         if !rotate {
             console.note(
                 "\(node) still has the keys of the cluster's CA and the proxy's CA. To replace them: sctl cluster rotate"

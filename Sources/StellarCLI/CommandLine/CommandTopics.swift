@@ -44,6 +44,8 @@ enum CommandTopics {
             path.append(name(of: next))
             command = next
         }
+        // `exec` and `run` would take this option for the name of a container.
+        if ["-h", "--help"].contains(arguments[index...].first) { wantsHelp = true }
         return wantsHelp ? .help(path) : .parse(path: path, arguments: rest + arguments[index...])
     }
 

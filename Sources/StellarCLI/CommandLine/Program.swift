@@ -1,3 +1,4 @@
+import StellarAPI
 import StellarCore
 import StellarPlatform
 import Synchronization
@@ -30,6 +31,37 @@ struct Program {
         posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0)
         if isQuiet { posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0) }
         posix_spawn_file_actions_adddup2(&actions, STDERR_FILENO, STDOUT_FILENO)
+        return try supervise(arguments, actions: &actions) {} == 0
+    }
+
+    /// Runs the program like ``run(_:isQuiet:)``, but returns up to 2 MiB of its output.
+    ///
+    /// - Parameter input: Written before any output is read, so the program must consume it first.
+    func output(of arguments: [String], input: [UInt8]) throws -> (status: Int, output: String) {
+        var (inward, outward): ([CInt], [CInt]) = ([-1, -1], [-1, -1])
+        defer { for descriptor in inward + outward where descriptor >= 0 { close(descriptor) } }
+        guard pipe(&inward) == 0, pipe(&outward) == 0 else { throw Failure("cannot run \(name): too many open files") }
+        for descriptor in inward + outward { _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC) }
+        var actions = makeSpawnActions()
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        posix_spawn_file_actions_adddup2(&actions, inward[0], STDIN_FILENO)
+        posix_spawn_file_actions_adddup2(&actions, outward[1], STDOUT_FILENO)
+        var output: [UInt8]?
+        let status = try supervise(arguments, actions: &actions) {
+            close(inward[0])
+            close(outward[1])
+            _ = try? FileBytes.write(input, to: inward[1])
+            close(inward[1])
+            output = try? FileBytes.readAll(outward[0], limit: 2 << 20)
+            close(outward[0])
+            (inward, outward) = ([], [])
+        }
+        guard let output else { throw Failure("\(name) printed too much") }
+        return (status, String(decoding: output, as: UTF8.self))
+    }
+
+    /// Starts the program, calls `body`, and returns the exit status, or -1 if a signal killed the program.
+    private func supervise(_ arguments: [String], actions: inout SpawnActions, _ body: () -> Void) throws -> Int {
         let words = ([name] + arguments).map { strdup($0) }
         defer { for word in words { free(word) } }
         var pid = pid_t()
@@ -44,10 +76,12 @@ struct Program {
                 kill(Program.child.load(ordering: .relaxed), number)
             }
         }
+        body()
         var status: CInt = -1
         while waitpid(pid, &status, 0) < 0 && errno == EINTR {}
         for (number, handler) in zip(signals, previous) { signal(number, handler) }
         guard Self.forwardedSignal.load(ordering: .relaxed) == 0 else { throw Failure("interrupted") }
-        return status == 0
+        // WIFEXITED and WEXITSTATUS of wait(2), which are macros.
+        return status & 0x7F == 0 ? Int(status >> 8 & 0xFF) : -1
     }
 }

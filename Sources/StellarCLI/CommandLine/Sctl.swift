@@ -8,6 +8,7 @@ struct Sctl: AsyncParsableCommand {
         usage: "sctl [global options] <command> ...",
         discussion: """
             EXAMPLES:
+              sctl cluster init root@host      Install Stellar on a server
               sctl deploy                      Deploy compose.yaml from this directory
               sctl deploy -f shop.yaml         Deploy an app, or update it
               sctl ls                          List the apps

@@ -54,7 +54,8 @@ package enum SctlMain {
         do {
             var command = try parse()
             globals = (command as? any Verb)?.globals
-            endpoint = try globals?.endpoint()
+            // `cluster init` creates the context that it names.
+            endpoint = command is ClusterInit ? nil : try globals?.endpoint()
             try await Console.$current.withValue(
                 globals.map { $0.style.printing(to: console, quiet: $0.quiet) } ?? console
             ) {

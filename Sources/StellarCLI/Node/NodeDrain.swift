@@ -43,6 +43,13 @@ struct NodeDrain: Verb {
     }
 
     func run() async throws {
+        let (node, left) = (try argument.name, try await drain())
+        report(node, "drained", left.isEmpty ? "\(node) is empty" : "\(node) drained, except for global services")
+    }
+
+    /// Drains the node, and returns the replicas of global services, which stay.
+    @discardableResult
+    func drain() async throws -> [ClusterScheduledReplica] {
         let node = try argument.name
         var state = try await withClient { try await $0.cluster.schedule(node, .drain) }
         let failures = withVolumes ? try await moveVolumes(from: node) : []
@@ -75,7 +82,7 @@ struct NodeDrain: Verb {
             throw Failure(failures + [summary.singleLine], status: .conflict)
         }
         guard failures.isEmpty else { throw Failure(failures, status: .conflict) }
-        report(node, "drained", left.isEmpty ? "\(node) is empty" : "\(node) drained, except for global services")
+        return left
     }
 
     /// Waits until only replicas that cannot move are left, or until the deadline.
@@ -100,7 +107,7 @@ struct NodeDrain: Verb {
     }
 
     /// The volumes that have, or should have, their primary on a node.
-    private func primaries(on node: String) async throws -> [VolumeVolume] {
+    func primaries(on node: String) async throws -> [VolumeVolume] {
         try await withClient { try await $0.volumes.list(.with { $0.node = node }) }
             .volumes.filter { $0.role != .copy && $0.role != .diverged }
     }

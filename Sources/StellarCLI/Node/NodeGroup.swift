@@ -3,8 +3,11 @@ import ArgumentParser
 struct NodeGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "node",
-        abstract: "One node: whether it gets replicas, and the containers of the contacted one.",
-        subcommands: [ClusterNodes.self, NodeContainersGroup.self, NodeCordon.self, NodeUncordon.self, NodeDrain.self]
+        abstract: "Add, drain and remove nodes.",
+        subcommands: [
+            ClusterNodes.self, NodeAdd.self, NodeRemove.self, NodeCordon.self, NodeUncordon.self, NodeDrain.self,
+            NodeContainersGroup.self,
+        ]
     )
 }
 

@@ -123,8 +123,12 @@ struct ServiceTranslator {
             let words = option.text.split(maxSplits: 1) { $0 == ":" || $0 == "=" }
             switch words.first {
             case "no-new-privileges": output.set("no_new_privileges", to: option.with(.bool(words.last != "false")))
-            case "apparmor" where words.last == "unconfined", "label" where words.last == "disable":
-                diagnostics.ignore(value)
+            case "label" where words.last == "disable": diagnostics.ignore(value)
+            case "apparmor" where words.last == "unconfined":
+                diagnostics.warn(
+                    option,
+                    "the AppArmor profile still applies, unless the service is privileged or has SYS_ADMIN"
+                )
             default:
                 diagnostics.refuse(
                     option,

@@ -150,3 +150,11 @@ extension IPv4Subnet: Codable {
         try description.encode(to: encoder)
     }
 }
+
+extension IPv4Address {
+    private static let privateNetworks = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8"]
+        .compactMap { IPv4Subnet($0) }
+
+    /// Whether this is an RFC 1918 or loopback address.
+    package var isPrivate: Bool { Self.privateNetworks.contains { $0.contains(self) } }
+}

@@ -32,11 +32,7 @@ enum NearbyHosts {
 
     /// Whether the host of `HOST:PORT` is an RFC 1918 or loopback address.
     static func isPrivate(_ end: String) -> Bool {
-        address(end).map { address in privateNetworks.contains { $0.contains(address) } } ?? false
-    }
-
-    private static let privateNetworks = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "127.0.0.0/8"].compactMap {
-        IPv4Subnet($0)
+        address(end)?.isPrivate ?? false
     }
 
     private static func address(_ end: String) -> IPv4Address? { HostPort(end).flatMap { IPv4Address($0.host) } }

@@ -13,7 +13,8 @@ extension Examination {
         guard isRoot else {
             return [.problem("this program does not run as root, so it cannot examine the host", "sudo stellar doctor")]
         }
-        return kernel + tools + [containerdFinding] + disks + network + firewall + [clock] + daemonFindings
+        return kernel + tools + [containerdFinding] + confinement + disks + network + firewall + [clock]
+            + daemonFindings
     }
 
     private var kernel: [Finding] {
@@ -55,20 +56,54 @@ extension Examination {
         case .failed(let reason):
             return .problem(reason, "apt-get install containerd; systemctl enable --now containerd")
         case .version(let version):
-            // `1.6.20~ds1`, `v2.1.4`
-            let numbers = version.drop { !$0.isNumber }.split { !$0.isNumber }.prefix(2).compactMap { Int($0) }
-            guard numbers.count == 2, (numbers[0], numbers[1]) < (1, 6) else {
+            guard let numbers = Self.numbers(ofVersion: version), numbers < (1, 6, 0) else {
                 return .ok("containerd \(version) responds")
             }
             return .problem("containerd \(version) is too old", "install containerd 1.6 or later")
         }
     }
 
+    /// Parses a version such as `1.6.20~ds1` or `v2.1.4`.
+    private static func numbers(ofVersion version: String) -> (Int, Int, Int)? {
+        let numbers = version.split { !$0.isNumber }.prefix(3).compactMap { Int($0) }
+        return numbers.count == 3 ? (numbers[0], numbers[1], numbers[2]) : nil
+    }
+
+    /// The container escapes in a release of runc, from its security advisories.
+    private static func escapes(inRunc version: (Int, Int, Int)) -> [String] {
+        let hasRaces = version < (1, 2, 8) || version >= (1, 3, 0) && version < (1, 3, 3)
+        return (version < (1, 1, 12) ? ["CVE-2024-21626"] : [])
+            + (hasRaces ? ["CVE-2025-31133", "CVE-2025-52565", "CVE-2025-52881"] : [])
+    }
+
+    private var confinement: [Finding] {
+        var findings: [Finding] = []
+        if let runcVersion, let escapes = Self.numbers(ofVersion: runcVersion).map(Self.escapes), !escapes.isEmpty {
+            findings.append(
+                .warning(
+                    "runc \(runcVersion) has known container escapes: \(escapes.joined(separator: ", "))",
+                    "upgrade to runc 1.2.8, 1.3.3 or later, unless your distribution has backported the fixes"
+                )
+            )
+        }
+        if let hasAppArmorProfile {
+            findings.append(
+                hasAppArmorProfile
+                    ? .ok("AppArmor confines new containers")
+                    : .warning(
+                        "containers run without an AppArmor profile",
+                        "apt-get install apparmor; systemctl restart stellar"
+                    )
+            )
+        }
+        return findings
+    }
+
     private var disks: [Finding] {
         space.map { place in
             let text = "\(place.path) has \(place.bytes >> 20) MiB free"
             return place.bytes < Self.littleSpace
-                ? .warning(text, "make room: see 'sctl images list' and 'sctl images delete'") : .ok(text)
+                ? .warning(text, "free some space, for example with: sctl images prune") : .ok(text)
         }
     }
 
@@ -124,12 +159,12 @@ extension Examination {
     }
 
     private var clock: Finding {
-        isClockSynchronized
-            ? .ok("the clock is kept right")
-            : .warning(
-                "nothing keeps the clock right; after a split the later write counts, by the clocks",
-                "apt-get install systemd-timesyncd, or chrony"
-            )
+        let remedy = "install systemd-timesyncd or chrony; the clocks decide between conflicting writes"
+        switch isClockSynchronized {
+        case true?: return .ok("the clock is synchronized")
+        case false?: return .warning("the clock is not synchronized", remedy)
+        case nil: return .warning("cannot check whether the clock is synchronized", "make sure that an NTP client runs")
+        }
     }
 
     private var daemonFindings: [Finding] {
@@ -137,7 +172,7 @@ extension Examination {
         case .notRunning: [.ok("no daemon runs here yet: stellar server starts one")]
         case .silent(let reason):
             [.problem("the daemon does not respond: \(reason)", "see its log: journalctl -u stellar")]
-        case .running(let problems, let warnings):
+        case .running(let problems, let warnings, _):
             (problems.isEmpty
                 ? [.ok("the daemon runs, and reports no problem")]
                 : problems.map { .problem("the daemon reports: \($0)", "") })

@@ -46,7 +46,7 @@ struct Examination: Sendable, Hashable {
 
     enum DaemonAnswer: Sendable, Hashable {
         case notRunning
-        case running(problems: [String], warnings: [String] = [])
+        case running(problems: [String], warnings: [String] = [], peers: Int = 0)
         case silent(String)
     }
 
@@ -56,7 +56,11 @@ struct Examination: Sendable, Hashable {
     /// Of cgroup v2 (`cgroup.controllers`); nil where the host has v1.
     var controllers: Set<String>?
     var containerd = Containerd.version("")
-    var isClockSynchronized = true
+    /// nil if it could not be checked.
+    var isClockSynchronized: Bool? = true
+    var runcVersion: String?
+    /// nil if the daemon is not running, or the kernel does not support AppArmor.
+    var hasAppArmorProfile: Bool?
     var space: [FreeSpace] = []
     /// Only looked for while no daemon runs.
     var heldPorts: [HeldPort] = []

@@ -33,6 +33,7 @@ struct HostExaminer: Sendable {
             Set($0.split(whereSeparator: \.isWhitespace).map(String.init))
         }
         seen.isClockSynchronized = await isClockSynchronized()
+        seen.runcVersion = await runcVersion()
         seen.space = space()
         seen.link = link()
         seen.bridge = configuration.bridge
@@ -43,6 +44,7 @@ struct HostExaminer: Sendable {
             seen.heldPorts = heldPorts()
         } else {
             seen.isForwarding = ProcFile.read("/proc/sys/net/ipv4/ip_forward") != "0\n"
+            seen.hasAppArmorProfile = AppArmorProfile.isSupported ? AppArmorProfile.isLoaded : nil
             seen.containerDNS = await ContainerDNSCheck.run(stateDirectory: configuration.stateDirectory)
         }
         (seen.attempts, seen.containerd) = (await attempts, await containerd)
@@ -96,11 +98,18 @@ struct HostExaminer: Sendable {
         }
     }
 
-    /// As systemd knows it (timedatectl(1)). A host without systemd is believed.
-    private func isClockSynchronized() async -> Bool {
+    /// Asks systemd (timedatectl(1)). Returns nil if that fails.
+    private func isClockSynchronized() async -> Bool? {
         guard case .ended(.exited(0), let output, _) = await outcome("timedatectl", ["show", "-p", "NTPSynchronized"])
-        else { return true }
-        return !String(decoding: output, as: UTF8.self).hasPrefix("NTPSynchronized=no")
+        else { return nil }
+        return String(decoding: output, as: UTF8.self).hasPrefix("NTPSynchronized=yes")
+    }
+
+    /// The first line of the output is `runc version 1.1.5+ds1`.
+    private func runcVersion() async -> String? {
+        guard case .ended(.exited(0), let output, _) = await outcome("runc", ["--version"]) else { return nil }
+        let words = String(decoding: output, as: UTF8.self).split(whereSeparator: \.isWhitespace)
+        return words.starts(with: ["runc", "version"]) ? words.dropFirst(2).first.map(String.init) : nil
     }
 
     private func outcome(_ program: String, _ arguments: [String]) async -> ProgramRun.Outcome {
@@ -125,11 +134,6 @@ struct HostExaminer: Sendable {
         return [
             ("runc", host, "apt-get install runc"), ("iptables", host, "apt-get install iptables"),
             ("bridge (CNI plugin)", plugins, debian), ("loopback (CNI plugin)", plugins, debian),
-            (
-                "stellar-cni-ipam", "\(Disk.ownFolder):\(plugins)",
-                "copy it from Stellar's release to the folder of stellar"
-            ),
-            (LogProgram.name, LogProgram.folders, "copy it from Stellar's release to the folder of stellar"),
             (Self.proxy, host, "apt-get install caddy"),
             (Self.rsync, "/usr/bin:/bin", "apt-get install rsync"),
             (Self.zstd, "/usr/bin:/bin", "apt-get install zstd"),
@@ -219,7 +223,7 @@ struct HostExaminer: Sendable {
 
     // MARK: The daemon
 
-    private func daemon() async -> Examination.DaemonAnswer {
+    func daemon() async -> Examination.DaemonAnswer {
         let client = StellarClient(
             RPCClient(address: .unix(path: configuration.socketPath)),
             options: RPCCallOptions(timeout: Self.callLimit)
@@ -227,7 +231,7 @@ struct HostExaminer: Sendable {
         let found: Examination.DaemonAnswer
         do {
             let health = try await client.health.health()
-            found = .running(problems: health.problems, warnings: health.warnings)
+            found = .running(problems: health.problems, warnings: health.warnings, peers: health.peers.count)
         } catch {
             let cause = Cause(of: error)
             // Nobody listens on its socket.

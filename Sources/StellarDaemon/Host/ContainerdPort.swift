@@ -30,6 +30,7 @@ struct ContainerdPort: RuntimePort {
     var stateDirectory: String
     /// The directory with this node's volumes.
     var volumes: String
+    var helpers: HelperPrograms
     /// Has the content of the services' files.
     var store: any StorePort
     var clock: HostClock
@@ -150,7 +151,7 @@ struct ContainerdPort: RuntimePort {
 
     func createTask(for slot: Slot, log: String) async throws -> UInt32 {
         let limits = slot.service.logging
-        let writer = LogProgram.path.map {
+        let writer = helpers.logWriter.map {
             LogWriter(program: $0, maximumBytes: limits.maxSize, maximumFiles: limits.maxFiles)
         }
         return try await reservations.starting(slot.id) {

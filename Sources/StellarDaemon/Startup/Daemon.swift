@@ -26,7 +26,7 @@ package struct Daemon: Sendable {
         self.logger = logger
     }
 
-    /// Runs until SIGTERM or SIGINT.
+    /// Runs until SIGTERM or SIGINT, which leave the containers running, or SIGUSR1, which stops them first.
     ///
     /// - Throws: ``StartError`` and the errors of the parts, each in one line that names the thing and the fix.
     package func run() async throws {
@@ -53,24 +53,24 @@ package struct Daemon: Sendable {
             context.logger("access").warning("\(warning)")
         }
         // From here on a signal stops the daemon in order, also one that comes while it starts.
-        let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
+        let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigusr1)
         do {
-            try await serve(try await start(context), until: signals, context)
+            let parts = try await DaemonParts.make(context)
+            try await serve(try await start(parts, context), agent: parts.runtime.reconciler, until: signals, context)
         } catch {
             await context.resources.close()
             throw error
         }
         await context.resources.close()
-        logger.info("stopped; containers go on")
+        logger.info("stopped")
         claims.release()
         context.restart.runIfRequested()
     }
 
-    /// Builds all parts, takes the ports, and then changes the host.
+    /// Binds the ports, and then prepares the host.
     ///
-    /// - Returns: What runs, in the order in which it starts.
-    private func start(_ context: DaemonContext) async throws -> [any ServiceLifecycle.Service] {
-        let parts = try await DaemonParts.make(context)
+    /// - Returns: The services, in the order in which they start.
+    private func start(_ parts: DaemonParts, _ context: DaemonContext) async throws -> [any ServiceLifecycle.Service] {
         let services = parts.services
         let api = try await APIArea.bind(services, rule: parts.control.authorizer, context)
         await parts.runtime.guards.sockets.serve(
@@ -85,6 +85,7 @@ package struct Daemon: Sendable {
 
     private func serve(
         _ services: [any ServiceLifecycle.Service],
+        agent: Reconciler,
         until signals: UnixSignalsSequence,
         _ context: DaemonContext
     ) async throws {
@@ -100,7 +101,15 @@ package struct Daemon: Sendable {
         configuration.maximumGracefulShutdownDuration = Self.stopLimit
         configuration.maximumCancellationDuration = Self.stopLimit
         let group = ServiceGroup(configuration: configuration)
-        async let _ = { for await _ in signals { await group.triggerGracefulShutdown() } }()
+        async let _ = {
+            for await signal in signals {
+                if signal == .sigusr1 {
+                    self.logger.notice("stopping all containers")
+                    await agent.shutDown()
+                }
+                await group.triggerGracefulShutdown()
+            }
+        }()
         try await group.run()
     }
 }

@@ -41,4 +41,6 @@ struct DaemonContext: Sendable {
     }
 
     var privilegePolicy: PrivilegePolicy { PrivilegePolicy(allowedMounts: configuration.allowedMounts) }
+
+    var helperPrograms: HelperPrograms { HelperPrograms(dataDirectory: configuration.dataDirectory) }
 }

@@ -1,13 +1,19 @@
+import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
 import StellarNet
 import StellarRuntime
+import StellarState
 import StellarStore
 
 extension DaemonParts {
     /// Changes the host: bridge, firewall, folders, and the containers that an earlier run left.
     func prepareHost() async throws {
+        do { try context.helperPrograms.install() } catch {
+            // The node is still useful, and reports what the missing programs prevent.
+            context.logger("runtime").error("\(Cause(of: error).message)")
+        }
         try await network.prepare(context)
         try await network.files.prepareDirectory()
         try await context.containerSecrets.installWrapper()

@@ -117,7 +117,7 @@ struct NetworkArea: Sendable {
         settings.bridge = configuration.bridge
         settings.network = try IPv4Subnet.parse(configuration.subnet)
         settings.stateDirectory = configuration.stateDirectory
-        settings.ownPluginDirectory = Disk.ownFolder
+        settings.ownPluginDirectory = context.helperPrograms.directory
         if !configuration.cniBinPaths.isEmpty { settings.pluginPaths = configuration.cniBinPaths }
         settings.pluginTimeout = configuration.cniTimeout
         return ContainerNetwork(settings, logger: context.logger("network"))

@@ -68,7 +68,7 @@ struct RuntimeArea: Sendable {
     private static func registerProblems(of plane: ControlPlane, in context: DaemonContext) {
         let reconciler = plane.agent
         context.problems.register(.node) { await reconciler.volumes.problems + plane.orchestrator.problems }
-        context.problems.register(.node) { [LogProgram.problem].compactMap { $0 } }
+        context.problems.register(.node) { [helpers = context.helperPrograms] in [helpers.problem].compactMap { $0 } }
         context.problems.register(.node) {
             await [reconciler.problem].compactMap { $0 } + reconciler.unhealthy
         }
@@ -143,6 +143,7 @@ struct RuntimeArea: Sendable {
             policy: context.privilegePolicy,
             stateDirectory: configuration.stateDirectory,
             volumes: volumes.folders.directory,
+            helpers: context.helperPrograms,
             store: store,
             clock: context.clock
         )

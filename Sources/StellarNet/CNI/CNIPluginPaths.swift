@@ -25,7 +25,7 @@ package enum CNIPluginPaths {
     /// What to do about a plugin that is missing or misbehaves.
     static func remedy(_ plugin: String) -> String {
         plugin == CNIConfiguration.ipamPlugin
-            ? "install it beside the stellar daemon, or in a directory of CNIBinPaths"
+            ? "restart the stellar daemon, which installs it"
             : "install Debian's package containernetworking-plugins, or correct CNIBinPaths"
     }
 }

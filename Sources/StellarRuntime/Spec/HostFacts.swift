@@ -20,6 +20,8 @@ package struct HostFacts: Sendable, Hashable {
     package var outOfMemoryScore: Int
     /// The kernel can change mounts with all mounts below them: mount_setattr(2), since Linux 5.12.
     package var setsMountsRecursively: Bool
+    /// Whether ``AppArmorProfile`` is loaded.
+    package var hasAppArmor: Bool
 
     /// Whether a container can get more than this process has (getrlimit(2), proc(5)).
     var mayRaiseLimits: Bool { capabilities.contains("CAP_SYS_RESOURCE") }
@@ -31,8 +33,10 @@ package struct HostFacts: Sendable, Hashable {
         capabilities: Set<String>,
         openFiles: UInt64 = 1 << 20,
         outOfMemoryScore: Int = 0,
-        setsMountsRecursively: Bool = true
+        setsMountsRecursively: Bool = true,
+        hasAppArmor: Bool = false
     ) {
+        self.hasAppArmor = hasAppArmor
         self.setsMountsRecursively = setsMountsRecursively
         self.openFiles = openFiles
         self.outOfMemoryScore = outOfMemoryScore
@@ -65,7 +69,8 @@ package struct HostFacts: Sendable, Hashable {
             outOfMemoryScore: (ProcFile.read("/proc/self/oom_score_adj")?.split(separator: "\n").first).flatMap {
                 Int($0)
             } ?? 0,
-            setsMountsRecursively: isKernel(atLeast: (5, 12), ProcFile.read("/proc/sys/kernel/osrelease") ?? "")
+            setsMountsRecursively: isKernel(atLeast: (5, 12), ProcFile.read("/proc/sys/kernel/osrelease") ?? ""),
+            hasAppArmor: AppArmorProfile.isLoaded
         )
     }
 

@@ -18,6 +18,8 @@ extension OCISpecification {
         let service = input.service
         let capabilities = try SpecDefaults.capabilities(service, of: input.host)
         let networkSettings = service.networkMode == .host ? [:] : SpecDefaults.networkSettings
+        // The profile forbids mounts, which are the usual reason to ask for CAP_SYS_ADMIN.
+        let isConfined = input.host.hasAppArmor && !service.privileged && !capabilities.contains("CAP_SYS_ADMIN")
         let linux = Linux(
             resources: try resources(input),
             sysctl: networkSettings.merging(service.sysctls) { $1 },
@@ -39,7 +41,8 @@ extension OCISpecification {
                 noNewPrivileges: service.noNewPrivileges,
                 // Not containerd's own, which protects it: the kernel would kill everything else first.
                 oomScoreAdj: try outOfMemoryScore(input),
-                terminal: service.needsTerminal ? true : nil
+                terminal: service.needsTerminal ? true : nil,
+                apparmorProfile: isConfined ? AppArmorProfile.name : nil
             ),
             root: Root(path: "rootfs", readonly: service.readOnly),
             hostname: service.hostname ?? input.id,

@@ -32,6 +32,8 @@ package struct OCISpecification: Codable, Hashable, Sendable {
         package var oomScoreAdj: Int
         /// Whether the process gets a pseudo-terminal; nil is false.
         package var terminal: Bool?
+        /// nil leaves the process unconfined.
+        package var apparmorProfile: String?
     }
 
     package struct User: Codable, Hashable, Sendable {

@@ -81,7 +81,8 @@ enum HostProgram {
         return path
     }
 
-    private static func run(_ name: String, command: [String], input: [UInt8]) async throws -> End {
+    /// Runs `command`, which starts with an absolute path. `name` is for error messages.
+    static func run(_ name: String, command: [String], input: [UInt8]) async throws -> End {
         let run = ProgramRun(
             path: command[0],
             arguments: Array(command.dropFirst()),

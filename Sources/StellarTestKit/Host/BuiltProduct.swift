@@ -9,6 +9,8 @@ package enum BuiltProduct {
         let count = readlink("/proc/self/exe", &buffer, buffer.count)
         let program = String(decoding: buffer.prefix(max(0, count)).map { UInt8(bitPattern: $0) }, as: UTF8.self)
         let folder = program.split(separator: "/", omittingEmptySubsequences: false).dropLast().joined(separator: "/")
+        // A release has this link, and `swift build` does not create it.
+        if name == "stellar-cni-ipam" { symlink("stellar", "\(folder)/\(name)") }
         return "\(folder)/\(name)"
     }
 }

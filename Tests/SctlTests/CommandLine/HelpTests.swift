@@ -11,6 +11,7 @@ struct HelpTests {
             (["apps", "h"], "USAGE: sctl applications"), (["h", "apps"], "USAGE: sctl applications"),
             (["node", "containers"], "USAGE: sctl node containers"), ([], "USAGE: sctl [global options] <command>"),
             (["help"], "USAGE: sctl [global options] <command>"),
+            (["exec", "--help"], "USAGE: sctl [global options] exec"),
             (["apps", "delete", "-h"], "USAGE: sctl [global options] applications delete"),
             (["help", "cluster", "nodes"], "USAGE: sctl [global options] cluster nodes"),
         ]

@@ -319,6 +319,19 @@ struct OCISpecificationTests {
         #expect(try !make().mounts.contains { $0.destination == "/run" })
     }
 
+    @Test func appArmorConfinesContainersThatMayNotMount() throws {
+        func profile(_ change: (inout Service) -> Void) throws -> String? {
+            try make {
+                $0.host.hasAppArmor = true
+                change(&$0.service)
+            }.process.apparmorProfile
+        }
+        #expect(try profile { _ in } == "stellar-default")
+        #expect(try profile { $0.privileged = true } == nil)
+        #expect(try profile { $0.capabilities.add = ["CAP_SYS_ADMIN"] } == nil)
+        #expect(try make().process.apparmorProfile == nil)
+    }
+
     @Test func openFilesStayWithinWhatTheDaemonCanRaise() throws {
         func limit(_ change: (inout HostFacts) -> Void) throws -> OCISpecification.Rlimit? {
             try make { change(&$0.host) }.process.rlimits.first

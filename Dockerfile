@@ -1,0 +1,14 @@
+# Builds Stellar's binaries in a container. `make docker-build` copies them to bin/.
+ARG SWIFT_IMAGE=docker.io/library/swift:6.3-bookworm
+
+FROM $SWIFT_IMAGE AS build
+WORKDIR /src
+COPY scripts scripts
+RUN scripts/packages.sh build
+COPY . .
+ARG STELLAR_COMMIT
+ARG PRODUCTS
+RUN scripts/release.sh $PRODUCTS
+
+FROM scratch
+COPY --from=build /src/bin/ /

@@ -1,0 +1,335 @@
+#!/bin/sh
+# node.sh COMMAND [ARGUMENT...]: installs, upgrades or removes Stellar on this host. It must run as root.
+#
+# sctl uploads this script to a temporary directory, together with the files that a command needs, and runs it over SSH
+# (Sources/StellarCLI/Install). Progress goes to stderr. Stdout has the result, or the error message if the exit status is 1.
+# Every command can be repeated after an interruption.
+set -eu
+cd "$(dirname "$0")"
+umask 022
+export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+
+binary=/usr/local/bin/stellar
+unit=/etc/systemd/system/stellar.service
+config=/etc/stellar.json
+firewall_profile=/etc/ufw/applications.d/stellar
+# Exists if the installer masked the distribution's caddy.service.
+caddy_mark=/etc/systemd/system/caddy.service.masked-by-stellar
+
+fail() { printf '%s\n' "$@"; exit 1; }
+has() { command -v "$1" > /dev/null; }
+has_library() { ldconfig -p | grep -qF "$1"; }
+checksum() { sha256sum "$@" | cut -d' ' -f1; }
+restarts() { systemctl show --property NRestarts --value stellar; }
+daemon_pid() { systemctl show --property MainPID --value stellar; }
+
+# setting NAME DEFAULT: a string from the configuration file.
+setting() { sed -n "s/.*\"$1\" *: *\"\([^\"]*\)\".*/\1/Ip" $config 2> /dev/null | grep . || echo "$2"; }
+
+# put FILE MODE PATH: replaces PATH so that a power cut leaves the old or the new content.
+put() {
+    install -D -m "$2" "$1" "$3.new"
+    sync "$3.new"
+    mv "$3.new" "$3"
+    sync "$(dirname "$3")"
+}
+
+# Waits for a command that an earlier, interrupted run has left running.
+lock() {
+    exec 9> /run/stellar-setup.lock
+    flock --timeout 900 9 || fail "another installation or upgrade is still running; try again later"
+}
+
+# facts [PEER]: describes the host as NAME=VALUE lines, followed by its configuration file. It changes nothing.
+facts() {
+    data=$(setting DataDir /var/lib/stellar)
+    sed -nE 's/^(ID|VERSION_ID|PRETTY_NAME)="?([^"]*)"?$/\1=\2/p' /etc/os-release 2> /dev/null || true
+    echo "machine=$(uname -m)"
+    echo "hostname=$(uname -n)"
+    echo "user=${SUDO_USER:-root}"
+    echo "free=$(df -Pk /var/lib | awk 'NR == 2 {print $4}')"
+    [ ! -d /run/systemd/system ] || echo systemd=yes
+    # This looks up a route, and sends nothing. 192.0.2.1 (RFC 5737) stands for the internet.
+    ip -4 route get "${1:-192.0.2.1}" 2> /dev/null | sed -n 's/.* src \([0-9.]*\).*/source=\1/p'
+    ip -4 -o address show scope global | awk '{print "link=" $4}'
+    ss -Hltnp | sed -nE 's/^([^ ]+ +){3}[^ ]*:([0-9]+) .*users:\(\("([^"]*)".*/port=\2 \3/p'
+    if [ -e "$data/pki/authority.pem" ]; then
+        echo "cluster=$(sed -n '/BEGIN CERTIFICATE/,/END CERTIFICATE/p' "$data/pki/authority.pem" | checksum)"
+    elif [ -e "$data/stellar.db" ]; then
+        echo cluster=unknown
+    fi
+    if has stellar; then echo "binary=$(checksum "$(command -v stellar)")"; fi
+    if [ "$(command -v stellar)" = /usr/bin/stellar ]; then echo packaged=yes; fi
+    if systemctl -q is-active caddy || systemctl -q is-enabled caddy; then echo caddy=yes; fi 2> /dev/null
+    echo ---
+    cat $config 2> /dev/null || true
+}
+
+# Only missing programs count: installing Debian's containerd would remove Docker's, and Docker with it.
+missing_packages() {
+    for pair in caddy:caddy containerd:containerd iptables:iptables ping:iputils-ping rsync:rsync runc:runc tini:tini \
+        wg:wireguard-tools zstd:zstd; do
+        has "${pair%:*}" || echo "${pair#*:}"
+    done
+    for pair in libcurl.so.4:libcurl4 libnghttp2.so.14:libnghttp2-14 libseccomp.so.2:libseccomp2 \
+        libsqlite3.so.0:libsqlite3-0 libssl.so.3:libssl3; do
+        has_library "${pair%:*}" || echo "${pair#*:}"
+    done
+    [ -x /usr/lib/cni/bridge ] || [ -x /opt/cni/bin/bridge ] || echo containernetworking-plugins
+    [ -e /etc/ssl/certs/ca-certificates.crt ] || echo ca-certificates
+    [ -e /usr/share/zoneinfo/UTC ] || echo tzdata
+    if grep -qs Y /sys/module/apparmor/parameters/enabled && ! has apparmor_parser; then echo apparmor; fi
+}
+
+# shellcheck disable=SC2086 # The package names are separate words.
+install_packages() {
+    packages=$(missing_packages | xargs)
+    [ -n "$packages" ] || return 0
+    echo "Installing $packages" >&2
+    # With its output in a file, apt finishes even if the connection drops.
+    log=/var/log/stellar-install.log
+    export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+    dpkg --configure -a > $log 2>&1 || true
+    # A new cloud server is often running apt itself, and `update` does not wait for the lock.
+    for _ in $(seq 60); do
+        if apt-get update > update.log 2>&1 || ! grep -q 'Could not get lock' update.log; then break; fi
+        sleep 5
+    done
+    cat update.log >> $log
+    if ! has caddy && [ -z "$(apt-cache search --names-only '^caddy$')" ]; then
+        echo "Warning: apt has no caddy here. To serve web apps, put Caddy 2.6 or later in /usr/local/bin." >&2
+        packages=${packages#caddy}
+    fi
+    apt-get install --yes --no-install-recommends --no-remove -o DPkg::Lock::Timeout=600 $packages >> $log 2>&1 9>&- ||
+        fail "apt-get could not install the packages; its output is in $log on the host" "$(grep '^[EW]:' $log | tail -n 5)"
+}
+
+# Stellar runs its own Caddy, so the distribution's service must not take ports 80 and 443.
+mask_caddy() {
+    [ ! -L /etc/systemd/system/caddy.service ] || return 0
+    systemctl -q disable --now caddy 2> /dev/null || true
+    # A unit that the user wrote stays, but is disabled.
+    [ ! -e /etc/systemd/system/caddy.service ] || return 0
+    touch $caddy_mark
+    systemctl -q mask caddy 2> /dev/null
+}
+
+# The rule is added even while ufw is off, so that turning it on does not cut the node off.
+open_firewall() {
+    has ufw || return 0
+    [ ! -e $firewall_profile ] || ! ufw show added | grep -q Stellar || return 0
+    ports='80,443,7946,9000/tcp|443,7946,51820/udp'
+    echo "Allowing $ports in ufw" >&2
+    printf '[Stellar]\ntitle=Stellar\ndescription=Web apps, API, gossip and WireGuard\nports=%s\n' "$ports" > $firewall_profile
+    ufw allow Stellar > /dev/null
+}
+
+# verify CHECKSUM
+verify() {
+    [ "$(checksum stellar)" = "$1" ] || fail "the uploaded binary has the wrong checksum; run the command again"
+}
+
+check_that_it_runs() {
+    output=$("$1" --version 2>&1) || fail "the new binary does not run on this host" "$output"
+}
+
+# install [CHECKSUM]: installs the dependencies and, with a checksum, the uploaded binary and unit.
+install_node() {
+    lock
+    [ $# = 0 ] || verify "$1"
+    mask_caddy
+    install_packages
+    open_firewall
+    getent group stellar > /dev/null || groupadd --system stellar
+    if [ "${SUDO_USER:-root}" != root ] && ! id -nG "$SUDO_USER" | tr ' ' '\n' | grep -qx stellar; then
+        echo "Adding $SUDO_USER to the group stellar, whose members have full control of the cluster" >&2
+        usermod --append --groups stellar "$SUDO_USER"
+    fi
+    [ $# != 0 ] || return 0
+    put stellar 755 $binary
+    check_that_it_runs $binary
+    put stellar.service 644 $unit
+    systemctl daemon-reload
+}
+
+configure() { put stellar.json 600 $config; }
+
+# health BINARY: the daemon's health in the format of `stellar health`.
+health() { timeout 30 "$1" health --config $config 2> /dev/null || true; }
+peers() { printf '%s\n' "$1" | sed -n 's/^peers: //p'; }
+problems() { printf '%s\n' "$1" | grep -c '^problem: ' || true; }
+recent_log() { journalctl --unit stellar --lines 10 --no-pager --output cat; }
+
+# await_daemon BINARY SECONDS [HEALTH]: waits until one daemon process has responded for SECONDS. With the HEALTH of an
+# earlier daemon, it must also see as many peers, and have no more problems.
+await_daemon() {
+    deadline=$(($(date +%s) + 120)) last_try=$(($(restarts) + 2)) pid='' since='' now=''
+    while [ "$(date +%s)" -lt $deadline ] && [ "$(restarts)" -le $last_try ] && ! systemctl -q is-failed stellar; do
+        [ "$(daemon_pid)" = "$pid" ] || pid=$(daemon_pid) since=''
+        now=$(health "$1")
+        if [ -z "$(peers "$now")" ] || { [ -n "$(peers "${3:-}")" ] &&
+            { [ "$(peers "$now")" -lt "$(peers "$3")" ] || [ "$(problems "$now")" -gt "$(problems "$3")" ]; }; }; then
+            since=''
+        else
+            since=${since:-$(date +%s)}
+            [ $(($(date +%s) - since)) -lt "$2" ] || return 0
+        fi
+        sleep 1
+    done
+    return 1
+}
+
+# start ACTION: starts or restarts the service, and waits until it responds.
+start() {
+    systemctl -q is-enabled stellar || systemctl -q enable stellar
+    systemctl "$1" stellar
+    await_daemon stellar 0 || fail "Stellar did not start. Its log (journalctl -u stellar) ends with:" "$(recent_log)"
+}
+
+# listen TOKEN PORT...: accepts TCP connections in the background, and records the UDP ports on which TOKEN arrives. A raw
+# socket sees packets after the firewall, even if the daemon or WireGuard has the port (raw(7)).
+listen_ports() {
+    perl -MIO::Socket::INET -e '
+        my ($token, @ports) = @ARGV;
+        socket(my $raw, AF_INET, SOCK_RAW, 17) or die "cannot open a raw socket: $!\n";
+        my @listeners = map { IO::Socket::INET->new(LocalPort => $_, Listen => 5, ReuseAddr => 1) } map { m{(\d+)/tcp} } @ports;
+        if (my $pid = fork) { print $pid; exit }
+        open STDOUT, ">", "received"; close STDERR; $| = 1; alarm 30;
+        while (defined recv($raw, my $packet, 200, 0)) { print "$1\n" if $packet =~ m{\Q$token\E (\d+/udp)} }
+    ' "$@" > listener.pid
+}
+
+# send ADDRESS TOKEN PORT...: prints the TCP ports that accept a connection, and sends TOKEN to the UDP ports.
+send_to_ports() {
+    perl -MIO::Socket::INET -e '
+        my ($address, $token, @ports) = @ARGV;
+        for my $port (@ports) {
+            my ($number, $protocol) = split "/", $port;
+            my $socket = IO::Socket::INET->new(PeerAddr => $address, PeerPort => $number, Proto => $protocol, Timeout => 5) or next;
+            if ($protocol eq "tcp") { print "$port\n"; next }
+            for (1 .. 5) { $socket->send("$token $port"); select undef, undef, undef, 0.05 }
+        }
+    ' "$@"
+}
+
+received() {
+    kill "$(cat listener.pid)" 2> /dev/null || true
+    cat received
+}
+
+# reach FROM TO: prints "yes" if an address in this node's container subnet reaches one in another node's.
+reach() {
+    for _ in $(seq 15); do
+        if ping -c 1 -W 1 -I "$1" "$2" > /dev/null 2>&1; then echo yes && return; fi
+        sleep 1
+    done
+}
+
+# upgrade CHECKSUM: runs `replace` as a service, so that it finishes or rolls back even if the connection drops.
+upgrade() {
+    lock
+    verify "$1"
+    work=/var/lib/stellar-upgrade
+    ! systemctl -q is-active stellar-upgrade || fail "an earlier upgrade is still running; try again in two minutes"
+    rm -rf $work
+    install -D -t $work node.sh stellar stellar.service
+    check_that_it_runs $work/stellar
+    status=0
+    systemd-run --quiet --wait --collect --unit stellar-upgrade sh -c "sh $work/node.sh replace > $work/result 2>&1" || status=1
+    cat $work/result
+    rm -rf $work
+    exit $status
+}
+
+switch_to() {
+    put "$1" 755 $binary
+    put "$1.service" 644 $unit
+    systemctl daemon-reload
+    systemctl reset-failed stellar 2> /dev/null || true
+    systemctl restart stellar || true
+}
+
+replace() {
+    cp $binary previous
+    cp $unit previous.service
+    before=$(health ./previous)
+    # The version that is known to work judges the new one.
+    judge=./previous
+    [ -n "$(peers "$before")" ] || judge=$binary
+    switch_to stellar
+    ! await_daemon $judge 10 "$before" || return 0
+    evidence=$(printf '%s\n' "$now" | sed -n 's/^problem: //p'; recent_log)
+    switch_to previous
+    outcome="the previous version is running again"
+    await_daemon ./previous 0 || outcome="the previous version does not start either"
+    fail "the new version did not become healthy, and $outcome" "$evidence"
+}
+
+# Stops the containers, the daemon and its helper processes, and keeps them from starting at boot.
+stop() {
+    systemctl -q disable stellar 2> /dev/null || true
+    if [ "$(daemon_pid)" != 0 ]; then
+        kill -USR1 "$(daemon_pid)"
+        # The daemon must see this signal before systemd's SIGTERM.
+        sleep 1
+    fi
+    systemctl stop stellar 2> /dev/null || true
+    find /sys/fs/cgroup -path '*/system.slice/stellar.service/cgroup.procs' -exec cat {} + | sort -u | xargs -r kill 2> /dev/null || true
+    remove_containers
+    remove_network
+}
+
+remove_containers() {
+    CONTAINERD_ADDRESS=$(setting ContainerdAddr /run/containerd/containerd.sock)
+    CONTAINERD_NAMESPACE=$(setting Namespace default)
+    export CONTAINERD_ADDRESS CONTAINERD_NAMESPACE
+    for id in $(ctr containers list --quiet 'labels."stellar.io/application"' 2> /dev/null); do
+        ctr tasks delete --force "$id" > /dev/null 2>&1 || true
+        ctr containers delete "$id"
+    done
+}
+
+remove_network() {
+    bridge=$(setting Bridge stellar0)
+    state=$(setting StateDir /run/stellar)
+    findmnt --raw --noheadings --output TARGET | grep "^$state/" | sort -r | xargs -r umount --lazy 2> /dev/null || true
+    for table in nat filter mangle raw; do
+        rules=$(iptables -t $table -S 2> /dev/null) || continue
+        {
+            printf '%s\n' "$rules" | sed -n "/^-A STELLAR-/d; s/^-A \(.*-[jg] STELLAR-$bridge.*\)/-D \1/p"
+            for action in -F -X; do printf '%s\n' "$rules" | sed -n "s/^-N \(STELLAR-$bridge.*\)/$action \1/p"; done
+        } | xargs -r -L 1 iptables -w -t $table
+    done
+    for link in "$bridge" "vx-$bridge" "wg-$bridge"; do ip link delete "$link" 2> /dev/null || true; done
+    ip route flush proto 83 2> /dev/null || true
+}
+
+# Removes what `install` added, except the packages. Prints the directory that now has the node's data.
+uninstall() {
+    lock
+    stop
+    data=$(setting DataDir /var/lib/stellar)
+    kept=$data/removed-$(date +%Y%m%d-%H%M%S)
+    if [ -d "$data" ]; then
+        # A subdirectory, because the data directory may be a mount point.
+        mkdir -m 700 "$kept"
+        find "$data" -mindepth 1 -maxdepth 1 ! -name 'removed-*' ! -name lost+found -exec mv -t "$kept" {} +
+        [ ! -e $config ] || mv $config "$kept"
+        echo "$kept"
+    fi
+    if [ -e $firewall_profile ]; then ufw delete allow Stellar > /dev/null || true; fi
+    if [ -e $caddy_mark ]; then systemctl -q unmask caddy && { systemctl -q disable caddy 2> /dev/null || true; }; fi
+    rm -f $binary $unit $firewall_profile $caddy_mark
+    groupdel stellar 2> /dev/null || true
+    systemctl daemon-reload
+}
+
+command=$1
+shift
+case $command in
+    install) install_node "$@" ;;
+    listen) listen_ports "$@" ;;
+    send) send_to_ports "$@" ;;
+    facts | configure | start | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
+    *) fail "unknown command: $command" ;;
+esac

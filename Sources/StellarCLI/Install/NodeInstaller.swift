@@ -1,0 +1,151 @@
+import ArgumentParser
+import StellarAPI
+import StellarCore
+import StellarPlatform
+
+/// The arguments that `cluster init` and `node add` share.
+struct InstallOptions: ParsableArguments {
+    @Argument(help: ArgumentHelp("The server: [USER@]HOST[:PORT], or a host from your SSH config.", valueName: "host"))
+    var host: String
+
+    @Option(help: ArgumentHelp("The node's name (default: the server's host name).", valueName: "name"))
+    var name: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "The IPv4 address at which other nodes reach this one, such as its public address behind NAT (default: detected).",
+            valueName: "ip"
+        )
+    )
+    var advertiseAddr: String?
+
+    @OptionGroup var binary: BinaryOption
+
+    func validate() throws {
+        if let advertiseAddr, IPv4Address(advertiseAddr) == nil {
+            throw ValidationError("--advertise-addr: \(quoted(advertiseAddr)) is not an IPv4 address")
+        }
+        if let name, name.wholeMatch(of: /[A-Za-z0-9][A-Za-z0-9._-]{0,62}/) == nil {
+            throw ValidationError("invalid node name \(quoted(name)): use letters, digits and hyphens")
+        }
+    }
+}
+
+/// Turns a server into a node. On a server that already is one, it changes only what is missing.
+struct NodeInstaller {
+    let host: RemoteHost
+    let facts: HostDescription
+    /// The settings that ``start()`` writes.
+    var configuration: NodeConfiguration
+    /// The address at which other nodes reach this one.
+    let address: IPv4Address
+    /// nil if the server keeps the binary that it has.
+    private let binary: NodeBinary?
+    private var installed: NodeConfiguration
+    private var console: Console { Console.current }
+
+    var name: String { configuration["NodeID"] ?? facts.nodeName }
+    var isNew: Bool { facts.cluster == nil }
+
+    /// Connects to the server and checks it, without changing it.
+    ///
+    /// - Parameter peer: A node of the cluster to join; nil for the first node.
+    init(
+        _ options: InstallOptions,
+        joining peer: (address: IPv4Address, configuration: NodeConfiguration)? = nil
+    ) throws {
+        host = try RemoteHost.connect(to: SSHHost(argument: options.host))
+        facts = try host.facts(reaching: peer?.address)
+        (configuration, installed) = (facts.configuration, facts.configuration)
+        guard facts.obstacles.isEmpty else { throw Failure(facts.obstacles, status: .conflict) }
+        let isNew = facts.cluster == nil
+        binary = isNew && !facts.isPackaged ? try options.binary.load() : nil
+        try binary?.checkRuns(on: facts)
+        guard let local = facts.localAddress else {
+            throw Failure("\(host.name) has no IPv4 address, which Stellar needs")
+        }
+        let chosen = isNew ? options.advertiseAddr.flatMap { IPv4Address($0) } : configuration.address
+        address = chosen ?? local
+        if isNew {
+            configuration["NodeID"] = options.name ?? facts.nodeName
+            configuration.setAddresses(advertised: address, local: facts.hasInterface(with: address) ? address : local)
+            configuration.setPeer(peer?.address)
+            configuration["JoinToken"] = nil
+            if let peer {
+                configuration.inherit(from: peer.configuration)
+            } else {
+                // Nodes join with tokens, so no join window is needed. They may be in other data centers.
+                configuration["Admission"] = configuration["Admission"] ?? "approve"
+                configuration["ConnectionType"] = configuration["ConnectionType"] ?? "lan"
+            }
+        }
+        if isNew || !facts.isRoot { configuration["AdminGroup"] = configuration["AdminGroup"] ?? "stellar" }
+    }
+
+    /// Installs the dependencies, the binary and the service. It does not start the service.
+    func install() throws {
+        try checkWebPorts()
+        if let binary { try host.upload(binary) }
+        try host.run("install", binary.map { [$0.checksum] } ?? [])
+    }
+
+    private func checkWebPorts() throws {
+        if facts.runsCaddy {
+            let problem = "\(host.name) has its own Caddy (caddy.service), but Stellar needs ports 80 and 443"
+            guard console.isInteractive, console.confirm("\(problem). Stop and disable that Caddy?") else {
+                throw Failure("\(problem); to free them, run there: systemctl disable --now caddy", status: .conflict)
+            }
+        } else if isNew, let process = facts.listener(on: 80) ?? facts.listener(on: 443) {
+            console.note("Warning: \(process) uses port 80 or 443. Stop it before you deploy web apps.".singleLine)
+        }
+    }
+
+    /// Writes the configuration, and waits until the daemon runs with it.
+    mutating func start() throws {
+        let isChanged = configuration != installed
+        if isChanged { console.note("Starting Stellar on \(name)".singleLine) }
+        try save()
+        try host.run("start", [isChanged ? "restart" : "start"])
+    }
+
+    /// Writes the configuration, if it has changed, without restarting the daemon.
+    mutating func save() throws {
+        guard configuration != installed else { return }
+        try host.write(configuration)
+        installed = configuration
+    }
+}
+
+extension GlobalOptions {
+    /// The context whose nodes a command manages over SSH.
+    ///
+    /// - Throws: ``Failure`` if this machine knows no node's SSH address.
+    func managedContext() throws -> SavedContext {
+        guard addr == nil else {
+            throw Failure("this command uses SSH, so choose the cluster with --context, not --addr")
+        }
+        let name = context ?? environmentVariable("STELLAR_CONTEXT")
+        guard let context = try name.map({ try SavedContext.named($0) }) ?? SavedContext.current(),
+            !context.nodes.isEmpty
+        else {
+            throw Failure(
+                "this machine has no SSH access to a cluster yet; run \"sctl cluster init USER@HOST\" for a new server, "
+                    + "or for one of your nodes, which it does not change"
+            )
+        }
+        return context
+    }
+}
+
+extension SavedContext {
+    /// - Throws: ``Failure`` if this machine does not know the node's SSH address.
+    func host(of node: String) throws -> SSHHost {
+        guard let host = nodes[node] else {
+            throw Failure(
+                "this machine does not know the SSH address of \(node); to record it, run: sctl node add USER@HOST",
+                status: .notFound
+            )
+        }
+        return host
+    }
+}

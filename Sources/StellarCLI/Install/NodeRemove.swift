@@ -1,0 +1,86 @@
+import ArgumentParser
+import StellarAPI
+import SwiftProtobuf
+
+struct NodeRemove: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "remove",
+        abstract: "Move a node's replicas and volumes away, and take it out of the cluster.",
+        usage: "sctl [global options] node remove [--uninstall] <node>",
+        discussion: """
+            This connects to the node over SSH, and stops Stellar there. It fails if a volume or a replica cannot move. \
+            It never deletes data. For a server that is gone, use 'sctl cluster remove'.
+
+            EXAMPLES:
+              sctl node remove web-2 --uninstall
+            """
+    )
+
+    @OptionGroup var argument: NodeArgument
+    @Flag(help: "Also remove the binary, the service and the firewall rules. The packages and the data stay.")
+    var uninstall = false
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let (node, context) = (try argument.name, try globals.managedContext())
+        let nodes = try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
+        let member = nodes.first { $0.id == node }
+        guard member != nil || context.nodes[node] != nil else {
+            throw Failure("there is no node \(node); see: sctl cluster nodes", status: .notFound)
+        }
+        let host = try connect(to: try context.host(of: node), node: node)
+        let isLast = member != nil && nodes.count == 1
+        var options = globals
+        options.context = context.name
+        if isLast {
+            try await checkNoApps(context)
+        } else if let member {
+            try await evacuate(member, options: options)
+        }
+        console.note("Stopping Stellar on \(node)".singleLine)
+        try host.run("stop")
+        if member != nil, !isLast {
+            var removal = try ClusterRemove.parse(["--", node])
+            removal.globals = options
+            try await removal.remove()
+        }
+        if uninstall, let kept = try host.run("uninstall").split(separator: "\n").last {
+            console.note(
+                "The node's data is in \(kept) on \(host.name). Delete it when you no longer need it.".singleLine
+            )
+        }
+        if isLast { try context.remove() } else { try context.setHost(nil, of: node) }
+        report(node, uninstall ? "uninstalled" : "removed")
+    }
+
+    private func connect(to target: SSHHost, node: String) throws -> RemoteHost {
+        do { return try RemoteHost.connect(to: target) } catch var failure as Failure
+            where failure.status == .unavailable
+        {
+            failure.notes.append("If the server is gone for good, run: sctl cluster remove \(node)")
+            throw failure
+        }
+    }
+
+    private func checkNoApps(_ context: SavedContext) async throws {
+        let apps = try await withClient(context.endpoint()) { try await $0.application.list() }
+        guard !apps.isEmpty else { return }
+        let names = apps.map(\.name).joined(separator: ", ")
+        throw Failure(
+            "this is the last node, and it still has apps (\(names)); delete them with: sctl rm APP",
+            status: .conflict
+        )
+    }
+
+    /// Drains the node, and checks that no volume exists only there.
+    private func evacuate(_ node: ClusterNode, options: GlobalOptions) async throws {
+        var drain = try NodeDrain.parse(["--with-volumes", "--", node.id])
+        drain.globals = options
+        if node.nodeStatus == .alive { try await drain.drain() }
+        let volumes = try await drain.primaries(on: node.id).filter { !$0.global }.map(\.id)
+        guard !volumes.isEmpty else { return }
+        var failure = Failure("\(node.id) still has the volumes \(volumes.joined(separator: ", "))", status: .conflict)
+        failure.notes = ["Move each with 'sctl volumes move', or delete it with 'sctl volumes delete'. Then try again."]
+        throw failure
+    }
+}

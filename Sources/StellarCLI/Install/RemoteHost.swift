@@ -1,0 +1,152 @@
+import CStellarPackaging
+import StellarAPI
+import StellarCore
+import StellarPlatform
+
+/// An SSH connection to a server, which runs the commands of `Packaging/node.sh` as root.
+///
+/// It uses the system's `ssh` with the user's configuration. All commands share one connection, so the user logs in once.
+final class RemoteHost {
+    /// The exit status of ssh for its own errors (ssh(1)).
+    private static let connectionFailed = 255
+
+    let target: SSHHost
+    /// A local directory for the socket of the shared connection.
+    private let controlDirectory: String
+    /// A temporary directory on the host, for the script and its files.
+    private var directory: String?
+    private var sudo: [String] = []
+    private var password: [UInt8] = []
+
+    private init(_ target: SSHHost) throws {
+        self.target = target
+        controlDirectory = try SSHHost.makeControlDirectory()
+    }
+
+    /// Connects to a host and uploads the script. If sudo needs a password, this asks for it.
+    ///
+    /// - Throws: ``Failure`` if the host cannot be reached, or the user cannot become root.
+    static func connect(to target: SSHHost) throws -> RemoteHost {
+        let host = try RemoteHost(target)
+        let user = try host.lastLine(of: "id -u")
+        // The path is passed to the remote shell, so accept only the form that mktemp produces.
+        let directory = try host.lastLine(of: "mktemp -d /tmp/stellar.XXXXXXXX")
+        guard directory.wholeMatch(of: #//tmp/stellar\.[A-Za-z0-9]{8}/#) != nil else {
+            throw Failure("\(host.name): cannot create a directory in /tmp")
+        }
+        host.directory = directory
+        if user != "0" { try host.setUpSudo() }
+        try host.upload(Array(String(cString: stellar_node_script()).utf8), as: "node.sh")
+        return host
+    }
+
+    deinit {
+        // Without the shared connection, this would ask for a login again.
+        let reuse = ["-o", "ControlMaster=no", "-o", "ProxyCommand=false"] + arguments
+        if let directory { _ = try? Program("ssh").run(reuse + ["rm -rf \(directory)"], isQuiet: true) }
+        _ = try? Program("ssh").run(["-O", "exit"] + arguments, isQuiet: true)
+        unlink("\(controlDirectory)/ssh")
+        rmdir(controlDirectory)
+    }
+
+    var name: String { target.destination }
+
+    /// Runs a command of the script, and returns its output.
+    ///
+    /// - Throws: ``Failure`` with the script's error message.
+    @discardableResult
+    func run(_ command: String, _ arguments: [String] = []) throws -> String {
+        let words = sudo + ["sh", "\(directory ?? "")/node.sh", command] + arguments
+        let result = try ssh(words.map(\.shellQuoted).joined(separator: " "), input: password)
+        guard result.status != 0 else { return result.output }
+        let lines = result.output.split(whereSeparator: \.isNewline).map(String.init)
+        var failure = Failure("\(name): \(lines.first ?? "the step \"\(command)\" failed")")
+        failure.notes = lines.dropFirst().map { "  \($0)" }
+        throw failure
+    }
+
+    /// Describes the host.
+    ///
+    /// - Parameter peer: The address of another node. The host's own address is the one that it would use to reach this one.
+    func facts(reaching peer: IPv4Address? = nil) throws -> HostDescription {
+        try HostDescription(parsing: try run("facts", peer.map { ["\($0)"] } ?? []), host: name)
+    }
+
+    /// Uploads the daemon and its systemd unit, for the commands `install` and `upgrade`.
+    func upload(_ binary: NodeBinary) throws {
+        Console.current.note("Uploading \(binary.path) (\(HumanSize.format(UInt64(binary.bytes.count))))")
+        try upload(binary.bytes, as: "stellar")
+        try upload(Array(String(cString: stellar_service_unit()).utf8), as: "stellar.service")
+    }
+
+    /// Replaces `/etc/stellar.json`.
+    func write(_ configuration: NodeConfiguration) throws {
+        try upload(Array(configuration.text.utf8), as: "stellar.json")
+        try run("configure")
+    }
+
+    private func upload(_ bytes: [UInt8], as file: String) throws {
+        guard try ssh("cat > \(directory ?? "")/\(file)", input: bytes).status == 0 else {
+            throw Failure("\(name): cannot write to /tmp; free some space there and try again")
+        }
+    }
+
+    private func setUpSudo() throws {
+        let advice = "connect as root, or as a user who may run sudo"
+        guard try ssh("command -v sudo").status == 0 else {
+            throw Failure("\(name): sudo is not installed; \(advice)", status: .denied)
+        }
+        sudo = ["sudo", "-n"]
+        guard try ssh("sudo -kn true 2> /dev/null").status != 0 else { return }
+        guard Console.current.isInteractive else {
+            throw Failure("\(name): sudo needs a password; run this in a terminal, or connect as root", status: .denied)
+        }
+        sudo = ["sudo", "-kS", "--prompt="]
+        password = try Console.current.readSecret(prompt: "sudo password for \(name)") + [UInt8(ascii: "\n")]
+        guard try ssh("sudo -kS --prompt= true 2> /dev/null", input: password).status == 0 else {
+            throw Failure("\(name): sudo refused; check the password, or \(advice)", status: .denied)
+        }
+    }
+
+    /// The shell's startup files may print something before the command does.
+    private func lastLine(of command: String) throws -> String {
+        String(try ssh(command).output.split(whereSeparator: \.isNewline).last ?? "")
+    }
+
+    private var arguments: [String] {
+        ["-o", "ControlPath=\(controlDirectory)/ssh", "-o", "ControlMaster=auto", "-o", "ControlPersist=10m", "-C"]
+            + target.arguments
+    }
+
+    private func ssh(_ command: String, input: [UInt8] = []) throws -> (status: Int, output: String) {
+        let result = try Program("ssh").output(of: arguments + [command], input: input)
+        guard result.status == Self.connectionFailed else { return result }
+        let message =
+            directory == nil
+            ? "cannot connect to \(name); check that \"ssh \(name)\" works"
+            : "lost the connection to \(name); it is safe to run this command again"
+        throw Failure(message, status: .unavailable)
+    }
+}
+
+extension RemoteHost {
+    /// Checks that this host can reach the given ports of another one, such as `7946/udp`.
+    ///
+    /// - Returns: The ports that are blocked.
+    func blockedPorts(_ ports: [String], of other: RemoteHost, at address: IPv4Address) throws -> [String] {
+        let token = "stellar-probe-\(UInt64.random(in: 0...UInt64.max))"
+        try other.run("listen", [token] + ports)
+        let open = try run("send", ["\(address)", token] + ports) + other.run("received")
+        return ports.filter { !open.split(separator: "\n").contains($0[...]) }
+    }
+}
+
+extension SSHHost {
+    /// Parses a command-line argument: `[USER@]HOST[:PORT]`, optionally after `ssh://`.
+    init(argument: String) throws {
+        guard let host = SSHHost(argument.hasPrefix("ssh://") ? argument : "ssh://\(argument)") else {
+            throw Failure("invalid host \(quoted(argument)); use [USER@]HOST[:PORT], such as root@203.0.113.7")
+        }
+        self = host
+    }
+}

@@ -1,0 +1,20 @@
+import ArgumentParser
+import StellarDaemon
+
+/// `stellar health`. Upgrades parse its output, with the binary of the previous version (Packaging/node.sh).
+struct HealthCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "health",
+        abstract: "Print how many other nodes this host's daemon sees, and its problems.",
+        discussion: "Exits with 1 if the daemon does not respond or reports a problem."
+    )
+
+    @OptionGroup var settings: ConfigurationOption
+
+    func run() async throws {
+        let health = await HostDoctor.health(of: try settings.load())
+        if let peers = health.peers { print("peers: \(peers)") }
+        for problem in health.problems { print("problem: \(problem)") }
+        guard health.problems.isEmpty else { throw ExitCode(ExitStatus.failure.rawValue) }
+    }
+}

@@ -1,0 +1,28 @@
+import StellarTestKit
+import Testing
+
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+struct ImageCleanupFaultTests {
+    /// This takes about three minutes, because an image must have been unused for two.
+    @Test func aNearlyFullDiskLosesOnlyItsUnusedImages() async throws {
+        try await StellarCluster.with(1, containerd: .each) { cluster in
+            let node = cluster.nodes[0]
+            let content = "\(node.directory)/containerd/root/io.containerd.content.v1.content"
+            try await ChildProcess.check("sh", ["-ec", "mount -t tmpfs -o size=40m none $0; mkdir $0/ingest", content])
+            try await cluster.form()
+            let used = try await cluster.push("used", .busybox())
+            let unused = try await cluster.push("unused", .busybox(further: [[.init("data", .random(8_000_000))]]))
+            try await node.sctl("images", "pull", unused)
+            try #require(try await node.deployIdle("app", image: used, on: [node]).status == 0)
+            _ = try await ChildProcess.run("sh", ["-c", "cat /dev/zero > $0/filler", content])
+
+            try await eventually("the unused image is gone", within: .seconds(600), every: .seconds(2)) {
+                try await node.images().map(\.apps) == [["app"]] ? true : nil
+            }
+            try await eventually("its space is free") {
+                try await ChildProcess.run("fallocate", ["-l", "7M", "\(content)/more"]).status == 0 ? true : nil
+            }
+            try await node.sctl("restart", "app")
+        }
+    }
+}

@@ -1,0 +1,92 @@
+import FoundationEssentials
+import StellarTestKit
+import Testing
+
+/// The parts of the installer that need no systemd. `make test-vm` covers the rest.
+@Suite(.requires(.root, .netns, .sshd), .timeLimit(.minutes(10)))
+struct InstallerTests {
+    private static let script = #filePath.replacing(
+        "Tests/IntegrationTests/InstallerTests.swift",
+        with: "Packaging/node.sh"
+    )
+
+    /// Runs shell commands on a laptop that reaches `10.77.0.1` over SSH.
+    ///
+    /// The server shares this machine's files, so it must never pass the installer's checks: it claims to run Fedora, and has an
+    /// empty `/run`. Its user `guest` cannot run sudo.
+    private func withServer(_ body: (StellarCluster.Node, StellarCluster) async throws -> Void) async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (server, laptop) = (cluster.nodes[0], cluster.nodes[1])
+            let setup = #"""
+                ssh-keygen -q -t ed25519 -N '' -f key; printf 'ID=fedora\nPRETTY_NAME="Fedora 42"\n' > os-release
+                { cat /etc/passwd; echo guest:*:54321:54321::/:/bin/sh; } > passwd
+                cat > ssh << END
+                #!/bin/sh
+                case "\$*" in *"\${DROP_AT:-never}"*) exit 255 ;; esac
+                exec /usr/bin/ssh -F none -i $PWD/key -o StrictHostKeyChecking=no -o UserKnownHostsFile=/dev/null -o LogLevel=error "\$@"
+                END
+                chmod +x ssh
+                """#
+            try #require(try await laptop.asUser(setup).status == 0)
+            let daemon = #"""
+                cd $0; mount -t tmpfs none /run; mkdir /run/sshd; cp key.pub /run
+                mount --bind os-release /etc/os-release; mount --bind passwd /etc/passwd
+                exec /usr/sbin/sshd -De -f /dev/null -h $0/key -o AuthorizedKeysFile=/run/key.pub -o StrictModes=no -o PidFile=none
+                """#
+            let command = server.wrapper + ["unshare", "--mount", "sh", "-ec", daemon, laptop.directory]
+            let sshd = try BackgroundProcess(command[0], Array(command.dropFirst()), log: server.log)
+            defer { sshd.kill() }
+            try await eventually("sshd runs") {
+                try await laptop.asUser("./ssh root@10.77.0.1 true").status == 0 ? true : nil
+            }
+            try await body(laptop, cluster)
+        }
+    }
+
+    @Test func aServerThatCannotBeANodeIsRefusedWithTheReason() async throws {
+        try await withServer { laptop, _ in
+            for (command, status, reasons) in [
+                ("sctl cluster init root@10.77.0.1", 7, ["Fedora 42 is not supported", "systemd is not running"]),
+                ("sctl cluster init guest@10.77.0.1", 8, ["sudo", "connect as root"]),
+                ("sctl cluster init root@10.77.0.1:2222", 5, ["cannot connect to root@10.77.0.1"]),
+                ("DROP_AT=facts sctl cluster init root@10.77.0.1", 5, ["lost the connection", "safe to run"]),
+                ("sctl node add root@10.77.0.1", 1, ["sctl cluster init"]),
+            ] {
+                let result = try await laptop.asUser("PATH=~:$PATH; \(command)")
+                #expect(result.status == status && reasons.allSatisfy(result.errors.contains), "\(command): \(result)")
+            }
+        }
+    }
+
+    @Test func aContextUsesAnotherNodeIfTheFirstIsDown() async throws {
+        try await withServer { laptop, cluster in
+            let node = cluster.nodes[0]
+            try await node.start()
+            let working = "ssh://root@10.77.0.1\(node.stateDirectory)/stellar.sock"
+            let result = try await laptop.asUser(
+                """
+                PATH=~:$PATH; sctl context add lab ssh://root@10.77.0.1:2222
+                printf 'node: %s\\n' 'ssh://root@10.77.0.1/no/daemon a' '\(working) b' >> .config/stellar/contexts/lab
+                sctl --context lab cluster nodes
+                """
+            )
+            #expect(result.status == 0 && result.output.contains(node.name), "\(result)")
+        }
+    }
+
+    /// The daemon has two of the ports, so an ordinary listener could not test them.
+    @Test func theFirewallDecidesWhichPortsAreReportedAsOpen() async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (server, client) = (cluster.nodes[0], cluster.nodes[1])
+            try await server.start()
+            let ports = "9000/tcp 7946/udp 5000/tcp 5000/udp 6000/tcp 6000/udp"
+            let block = "for p in tcp udp; do iptables -I INPUT -p $p --dport 6000 -j REJECT; done"
+            try #require(
+                try await server.asUser("\(block); cp \(Self.script) .; sh node.sh listen token \(ports)").status == 0
+            )
+            let sent = try await client.asUser("sh \(Self.script) send \(server.address) token \(ports)").output
+            let received = try await server.asUser("sh node.sh received").output
+            #expect(Set((sent + received).split(separator: "\n")) == ["9000/tcp", "7946/udp", "5000/tcp", "5000/udp"])
+        }
+    }
+}

@@ -1,0 +1,56 @@
+import FoundationEssentials
+import Glibc
+import StellarTestKit
+import Testing
+
+@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
+struct ShutdownTests {
+    /// Each service records its stop after a delay. `front` is slower, so it comes first only if `back` waits for it.
+    private static func project(image: String, records: String) -> String {
+        func service(_ name: String, signal: String, delay: Int, _ more: String = "") -> String {
+            """
+              \(name):
+                image: \(image)
+                command: [sh, -c, "trap 'sleep \(delay); echo \(name) >> /r/stops; exit' \(signal); echo \(name) >> /r/starts; sleep 600 & wait"]
+                stop_signal: SIG\(signal)
+                stop_grace_period: 2m
+                volumes: ["\(records):/r"]
+                \(more)
+
+            """
+        }
+        return "name: shop\nservices:\n" + service("front", signal: "USR1", delay: 3, "depends_on: [back]")
+            + service("back", signal: "USR2", delay: 0)
+    }
+
+    /// The node has nothing but the single binary of a release.
+    @Test func containersStopInOrderWithTheirOwnSignalsAndStartAgain() async throws {
+        try await StellarCluster.with(1, containerd: .each) { cluster in
+            let node = cluster.nodes[0]
+            let bundle = #filePath.replacing("Tests/IntegrationTests/ShutdownTests.swift", with: "scripts/bundle.sh")
+            let programs = ["stellar", "stellar-log"].map(BuiltProduct.path)
+            try await ChildProcess.check(bundle, programs + ["\(node.directory)/stellar"])
+            node.usePrograms(in: node.directory)
+            try await cluster.form()
+            let project = Self.project(image: try await cluster.push("busybox", .busybox()), records: node.directory)
+            try await node.sctl("deploy", "-f", node.file("compose.yaml", project))
+            try await node.sctl("cluster", "health")
+            func lines(of name: String) -> [Substring] {
+                ((try? String(contentsOfFile: "\(node.directory)/\(name)", encoding: .utf8)) ?? "").split(
+                    separator: "\n"
+                )
+            }
+            try await eventually("both have set their traps") { lines(of: "starts").count == 2 ? true : nil }
+
+            let daemon = try #require(node.daemon)
+            kill(daemon.pid, SIGUSR1)
+            #expect(try await eventually("the daemon exits") { daemon.status } == 0)
+            #expect(lines(of: "stops") == ["front", "back"])
+            #expect(try await !node.ctr("tasks", "ls").contains("RUNNING") && lines(of: "starts").count == 2)
+
+            try await node.losePower()
+            try await node.boot()
+            try await eventually("both start again") { lines(of: "starts").count == 4 ? true : nil }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# test-package.sh [BINARIES]: packs the binaries of a directory (.build/debug), checks the package with lintian, and installs and
+# removes it in a copy-on-write view of this machine.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/.."
+bin=${1:-.build/debug}
+if [ "${2:-}" != --inside ]; then exec unshare --mount --net --propagation private "$0" "$bin" --inside; fi
+
+work=$(mktemp -d)
+trap 'umount --lazy "$work"; rmdir "$work"' EXIT
+mount -t tmpfs tmpfs "$work"
+mkdir "$work"/{bin,changes,scratch,root}
+failures=0
+
+# A debug build finds Swift's libraries through a search path, which a release does not have.
+lintian=(lintian --fail-on error,warning)
+if [ -e "$bin/stellar-log" ]; then
+    for program in stellar sctl stellar-log; do strip -o "$work/bin/$program" "$bin/$program"; done
+    scripts/bundle.sh "$work/bin/stellar" "$work/bin/stellar-log" "$work/bin/stellar"
+    bin=$work/bin
+    lintian+=(--suppress-tags custom-library-search-path)
+fi
+scripts/package.sh "$bin" "$work/dist" > /dev/null
+deb=$(echo "$work"/dist/*.deb)
+
+mount -t overlay overlay -o "lowerdir=/,upperdir=$work/changes,workdir=$work/scratch" "$work/root"
+mount --rbind /dev "$work/root/dev"
+mount --rbind /proc "$work/root/proc"
+mount -t tmpfs tmpfs "$work/root/run"
+cp "$deb" "$work/root/run/stellar.deb"
+inside() { chroot "$work/root" env PATH=/usr/sbin:/usr/bin:/sbin:/bin sh -ec "$1"; }
+inside 'rm -rf /var/lib/stellar /etc/stellar.json /etc/systemd/system/*/stellar.service'
+
+check "has valid checksums" sh -c "cd $work/dist && sha256sum --check SHA256SUMS"
+check "passes lintian" "${lintian[@]}" "$deb"
+check "has a tarball with a checksum for the binary" \
+    sh -c "tar -xzf $work/dist/*.tar.gz -C $work && cd $work/stellar-*/bin && sha256sum --check stellar.sha256"
+check "installs" inside 'dpkg --install /run/stellar.deb'
+check "has a valid unit and configuration" \
+    inside 'systemd-analyze verify stellar.service; stellar health | grep "the daemon is not running"'
+check "documents subcommands" inside 'zgrep -q "SCTL NODE ADD" /usr/share/man/man1/sctl.1.gz'
+check "does not create a cluster" inside '! systemctl is-enabled stellar && [ ! -e /var/lib/stellar ]'
+inside 'mkdir -p /var/lib/stellar/volumes; echo rows > /var/lib/stellar/volumes/db'
+check "keeps the data when it is purged" \
+    inside 'dpkg --purge stellar; [ ! -e /usr/bin/stellar ]; grep rows /var/lib/stellar/volumes/db'
+[ $failures = 0 ]
