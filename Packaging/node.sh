@@ -242,9 +242,11 @@ upgrade() {
 }
 
 switch_to() {
+    if ! cmp -s "$1.service" $unit; then
+        put "$1.service" 644 $unit
+        systemctl daemon-reload
+    fi
     put "$1" 755 $binary
-    put "$1.service" 644 $unit
-    systemctl daemon-reload
     systemctl reset-failed stellar 2> /dev/null || true
     systemctl restart stellar || true
 }

@@ -144,6 +144,25 @@ struct ProxyProtocolTests {
         }
     }
 
+    /// A package manager replaces the binary some time before it restarts the daemon.
+    @Test func aBrokenBinaryOnDiskDoesNotAffectTheRunningProxy() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let image = try await cluster.push("webapp", WebApp.image())
+            let node = cluster.nodes[0]
+            try await ChildProcess.check("cp", ["stellar", "stellar-log"].map(BuiltProduct.path) + [node.directory])
+            node.usePrograms(in: node.directory)
+            try await cluster.form()
+            try await create("web", image, [Self.endpoint("web.test")], replicas: 1, on: node)
+            try await serves("https://web.test/", on: node)
+            let load = try await WebApp.load("web.test", socketsTo: "web.test", from: node) {
+                try await ChildProcess.check("install", ["/bin/false", "\(node.directory)/stellar"])
+                // Long enough for the daemon to check its processes, and for Caddy's DNS cache to expire.
+                try await Task.sleep(for: .seconds(8))
+            }
+            #expect(load.requests > 0 && load.failed == 0, "\(load)")
+        }
+    }
+
     /// The nodes start with `--insecure` from a copy of the binaries, so that the restart is also an upgrade.
     @Test func anOpenClusterTurnsSecureUnderLoadDespiteFailures() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in

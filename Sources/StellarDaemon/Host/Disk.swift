@@ -88,8 +88,15 @@ package enum Disk {
         return path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "/"
     }
 
-    /// Whether a program's file is gone or another one since it started, by the target of its `exe` (proc_pid_exe(5)).
-    static func isReplaced(_ program: String) -> Bool { program.hasSuffix(replacedMark) }
+    /// Whether a helper process runs a binary that an upgrade has replaced with this process's.
+    ///
+    /// False if this process's own binary has been replaced too: the one on disk is then unproven, and for the next daemon to start.
+    static func runsOlderProgram(_ pid: Int32) -> Bool {
+        isReplaced(linkTarget("/proc/\(pid)/exe")) && !isReplaced(linkTarget("/proc/self/exe"))
+    }
+
+    /// Whether the target of an `exe` link says that the file was deleted or replaced (proc_pid_exe(5)).
+    private static func isReplaced(_ program: String) -> Bool { program.hasSuffix(replacedMark) }
 
     private static let replacedMark = " (deleted)"
 

@@ -101,10 +101,8 @@ actor NodeNameserver {
     /// False after an upgrade, too, because an older binary may not understand the zone.
     private func isRunning(with arguments: [String]) -> Bool {
         guard let process = files.process, process.isRunning else { return false }
-        let isOlder =
-            Disk.isReplaced(Disk.linkTarget("/proc/\(process.pid)/exe"))
-            && !Disk.isReplaced(Disk.linkTarget("/proc/self/exe"))
-        return !isOlder && ProcFile.commandLine(of: process.pid) == [Disk.ownProgram] + arguments
+        return !Disk.runsOlderProgram(process.pid)
+            && ProcFile.commandLine(of: process.pid) == [Disk.ownProgram] + arguments
     }
 
     /// Starts a process. An earlier one serves until the new one has the port, and then exits by itself.

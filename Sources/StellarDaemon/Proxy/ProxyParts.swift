@@ -59,7 +59,7 @@ struct ProxyParts: Sendable {
         // A process that starts or ends has no command line.
         guard let process = running(.names), let command = ProcFile.commandLine(of: process.pid), !command.isEmpty,
             let arguments = try? namesArguments(),
-            command != [ownProgram] + arguments || Disk.isReplaced(Disk.linkTarget("/proc/\(process.pid)/exe"))
+            command != [ownProgram] + arguments || Disk.runsOlderProgram(process.pid)
         else { return }
         running(.formerNames)?.signal(SIGTERM)
         rename(file(of: .names), file(of: .formerNames))
