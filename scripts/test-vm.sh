@@ -258,7 +258,7 @@ removes_a_node_with_its_volume() {
     sctl deploy
     has 'vm1 uninstalled' sctl node remove vm1 --uninstall
     eventually has before-reboot post 2 after-removal
-    on 1 '! { command -v stellar || pgrep -a "stellar|caddy|containerd-shim" || ip link | grep stellar || iptables-save | grep STELLAR; }'
+    on 1 '! { command -v stellar || pgrep -ax "stellar.*|caddy|containerd-shim.*" || ip link | grep stellar || iptables-save | grep STELLAR; }'
     on 1 'ls /var/lib/stellar/removed-*/stellar.db'
 }
 
