@@ -60,7 +60,9 @@ facts() {
     fi
     if has stellar; then echo "binary=$(checksum "$(command -v stellar)")"; fi
     if [ "$(command -v stellar)" = /usr/bin/stellar ]; then echo packaged=yes; fi
-    if systemctl -q is-active caddy || systemctl -q is-enabled caddy; then echo caddy=yes; fi 2> /dev/null
+    for service in caddy stellar stellar-upgrade; do
+        if systemctl -q is-active $service || systemctl -q is-enabled $service; then echo "service=$service"; fi 2> /dev/null
+    done
     echo ---
     cat $config 2> /dev/null || true
 }
@@ -133,6 +135,15 @@ check_that_it_runs() {
     output=$("$1" --version 2>&1) || fail "the new binary does not run on this host" "$output"
 }
 
+# Lets the SSH user open the daemon's socket.
+grant() {
+    getent group stellar > /dev/null || groupadd --system stellar
+    if [ "${SUDO_USER:-root}" != root ] && ! id -nG "$SUDO_USER" | tr ' ' '\n' | grep -qx stellar; then
+        echo "Adding $SUDO_USER to the group stellar, whose members have full control of the cluster" >&2
+        usermod --append --groups stellar "$SUDO_USER"
+    fi
+}
+
 # install [CHECKSUM]: installs the dependencies and, with a checksum, the uploaded binary and unit.
 install_node() {
     lock
@@ -140,11 +151,6 @@ install_node() {
     mask_caddy
     install_packages
     open_firewall
-    getent group stellar > /dev/null || groupadd --system stellar
-    if [ "${SUDO_USER:-root}" != root ] && ! id -nG "$SUDO_USER" | tr ' ' '\n' | grep -qx stellar; then
-        echo "Adding $SUDO_USER to the group stellar, whose members have full control of the cluster" >&2
-        usermod --append --groups stellar "$SUDO_USER"
-    fi
     [ $# != 0 ] || return 0
     put stellar 755 $binary
     check_that_it_runs $binary
@@ -231,6 +237,8 @@ upgrade() {
     verify "$1"
     work=/var/lib/stellar-upgrade
     ! systemctl -q is-active stellar-upgrade || fail "an earlier upgrade is still running; try again in two minutes"
+    grep -q '^ExecStart=.*stellar server --config /etc/stellar.json$' $unit ||
+        fail "$unit has its own flags, which the upgrade would replace; move them to $config"
     rm -rf $work
     install -D -t $work node.sh stellar stellar.service
     check_that_it_runs $work/stellar
@@ -243,6 +251,7 @@ upgrade() {
 
 switch_to() {
     if ! cmp -s "$1.service" $unit; then
+        cp $unit $unit.bak
         put "$1.service" 644 $unit
         systemctl daemon-reload
     fi
@@ -321,7 +330,7 @@ uninstall() {
     fi
     if [ -e $firewall_profile ]; then ufw delete allow Stellar > /dev/null || true; fi
     if [ -e $caddy_mark ]; then systemctl -q unmask caddy && { systemctl -q disable caddy 2> /dev/null || true; }; fi
-    rm -f $binary $unit $firewall_profile $caddy_mark
+    rm -f $binary $unit $unit.bak $firewall_profile $caddy_mark
     groupdel stellar 2> /dev/null || true
     systemctl daemon-reload
 }
@@ -332,6 +341,6 @@ case $command in
     install) install_node "$@" ;;
     listen) listen_ports "$@" ;;
     send) send_to_ports "$@" ;;
-    facts | configure | start | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
+    facts | grant | configure | start | received | reach | upgrade | replace | stop | uninstall) "$command" "$@" ;;
     *) fail "unknown command: $command" ;;
 esac

@@ -116,7 +116,10 @@ download=("$id" "$log" "$limit" "$what")
 stage 45 "build" swift build "${lean_build[@]}" --build-tests || { wait; summary; exit 1; }
 stage 5 "no full Foundation" \
     scripts/check-foundation.sh .build/debug/stellar .build/debug/sctl .build/debug/stellar-log || true
+begin 15 "the package" scripts/test-package.sh || true
+package=("$id" "$log" "$limit" "$what")
 stage 15 "the demo" scripts/test-demo.sh .build/debug || true
+finish "${package[@]}" || true
 has_newest=true
 if ! finish "${download[@]}"; then
     has_newest=false
@@ -158,7 +161,6 @@ begin 60 "simulations" "${beside[@]}" env SWIFT_DETERMINISTIC_HASHING=1 "${tests
 simulations=("$id" "$log" "$limit" "$what")
 stage 20 "format" "${beside[@]}" scripts/format.sh --lint || true
 stage 20 "house rules" "${beside[@]}" scripts/tidy.sh || true
-stage 20 "the package" "${beside[@]}" scripts/test-package.sh || true
 stage 20 "the embedding example" "${beside[@]}" scripts/test-embedding.sh || true
 stage 30 "types, as the release build checks them" "${beside[@]}" scripts/check-release.sh || true
 stage 20 "documentation" "${beside[@]}" scripts/docs.sh || true

@@ -12,7 +12,7 @@ struct Stellar: AsyncParsableCommand {
         version: "stellar version \(StellarVersion.description)",
         subcommands: [
             Server.self, Config.self, DoctorCommand.self, HealthCommand.self, NameserverCommand.self,
-            ProxyNamesCommand.self,
+            ProxyNamesCommand.self, AppArmorCommand.self,
         ]
     )
 

@@ -50,7 +50,8 @@ struct InstallerTests {
                 ("sctl cluster init guest@10.77.0.1", 8, ["sudo", "connect as root"]),
                 ("sctl cluster init root@10.77.0.1:2222", 5, ["cannot connect to root@10.77.0.1"]),
                 ("DROP_AT=facts sctl cluster init root@10.77.0.1", 5, ["lost the connection", "safe to run"]),
-                ("sctl node add root@10.77.0.1", 1, ["sctl cluster init"]),
+                ("STELLAR_CONTEXT=none sctl node add root@10.77.0.1", 4, ["there is no context none"]),
+                ("STELLAR_ADDR=staging sctl cluster upgrade", 1, ["choose the cluster with --context"]),
             ] {
                 let result = try await laptop.asUser("PATH=~:$PATH; \(command)")
                 #expect(result.status == status && reasons.allSatisfy(result.errors.contains), "\(command): \(result)")

@@ -1,4 +1,5 @@
 import StellarPlatform
+import Synchronization
 
 /// A host that ssh reaches: `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`.
 package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
@@ -55,7 +56,18 @@ package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
 /// password.
 ///
 /// ssh ends with this process, also if that is killed: its standard input closes, and so the remote `cat` ends.
-final class SSHTunnel {
+package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only polled, until its one owner closes it.
+    /// The open tunnels by host; nil if each connection has its own.
+    private static let shared = Mutex<[String: SSHTunnel]?>(nil)
+
+    /// Keeps tunnels open until this process exits, so that a command with several connections logs in only once.
+    package static func keepAllOpen() { shared.withLock { $0 = [:] } }
+
+    /// The tunnel to a host that an earlier connection has left open.
+    static func existing(to host: SSHHost) -> SSHTunnel? {
+        shared.withLock { $0?["\(host)"] }.flatMap { $0.hasExited ? nil : $0 }
+    }
+
     let host: SSHHost
     private let folder: String
     private let input: UnsafeMutablePointer<FILE>
@@ -70,6 +82,7 @@ final class SSHTunnel {
 
     /// - Throws: ``StellarEndpointError`` where ssh ends; it has said why.
     static func open(_ host: SSHHost) async throws -> SSHTunnel {
+        if let tunnel = existing(to: host) { return tunnel }
         let folder = try SSHHost.makeControlDirectory()
         var words = ["ssh", "-o", "ExitOnForwardFailure=yes", "-o", "ControlPath=none"]
         // The remote command prints "ready" when the tunnel is open.
@@ -90,20 +103,25 @@ final class SSHTunnel {
             tunnel.close()
             throw error
         }
+        shared.withLock { $0?["\(host)"] = tunnel }
         return tunnel
+    }
+
+    /// The pipe has no reader once ssh has exited.
+    private var hasExited: Bool {
+        var state = pollfd(fd: fileno(input), events: Int16(POLLOUT), revents: 0)
+        return poll(&state, 1, 0) == 1 && state.revents & Int16(POLLERR) != 0
     }
 
     private func waitUntilReady() async throws {
         while (try? FileBytes.read("\(folder)/ready", limit: 4096))?.isEmpty ?? true {
-            // A pipe without a reader: ssh has ended.
-            var state = pollfd(fd: fileno(input), events: Int16(POLLOUT), revents: 0)
-            let hasEnded = poll(&state, 1, 0) == 1 && state.revents & Int16(POLLERR) != 0
-            guard !hasEnded else { throw StellarEndpointError(.unavailable, "\(host) cannot be reached through ssh") }
+            guard !hasExited else { throw StellarEndpointError(.unavailable, "\(host) cannot be reached through ssh") }
             try await Task.sleep(for: Self.interval)
         }
     }
 
+    /// Closes the tunnel, unless it is kept open for later connections.
     func close() {
-        pclose(input)
+        if Self.shared.withLock({ $0?["\(host)"] !== self }) { pclose(input) }
     }
 }

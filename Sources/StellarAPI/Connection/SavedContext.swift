@@ -40,7 +40,7 @@ package struct SavedContext: Sendable {
     /// Records a node's SSH address, or forgets it if `host` is nil. The context must have been saved with an address.
     package func setHost(_ host: SSHHost?, of node: String) throws(StellarEndpointError) {
         guard case .address(var address) = content, let folder = Self.folder else { return }
-        var nodes = nodes
+        var nodes = nodes.filter { $0.value != host }
         nodes[node] = host
         let sorted = nodes.sorted { $0.key < $1.key }
         if address == self.nodes[node]?.description { address = (host ?? sorted.first?.value)?.description ?? address }

@@ -58,7 +58,10 @@ extension StellarClient {
                 throw StellarEndpointError(.unavailable, "no daemon responds at \(host)")
             }
         }
-        let hosts = endpoint.ssh.map { [$0] + endpoint.otherHosts } ?? []
+        let known = endpoint.ssh.map { [$0] + endpoint.otherHosts } ?? []
+        // Hosts with an open tunnel go first, so that a host that is down delays only the first connection.
+        let open = known.filter { SSHTunnel.existing(to: $0) != nil }
+        let hosts = open + known.filter { !open.contains($0) }
         for (index, host) in hosts.enumerated() {
             if let result = try await run(through: host, isLast: index == hosts.count - 1) { return result }
         }

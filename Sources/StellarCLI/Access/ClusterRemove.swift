@@ -24,6 +24,8 @@ struct ClusterRemove: Verb {
 
     func run() async throws {
         try await remove()
+        // Its daemon may still be running, and must not receive this machine's commands.
+        try (try? globals.managedContext())?.forget(node: node)
         report(node, "removed")
     }
 

@@ -52,6 +52,6 @@ struct ClusterInit: Verb {
         )
         let sctl = StellarEndpoint.socket == nil ? "sctl" : "sctl --context \(name)"
         console.note("Next, in a directory with a compose file: \(sctl) deploy".singleLine)
-        console.note("To add another server: sctl node add USER@HOST")
+        console.note("To add another server: \(sctl) node add USER@HOST".singleLine)
     }
 }

@@ -26,7 +26,7 @@ struct ClusterUpgrade: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
-        let (binary, context) = (try binary.load(), try globals.managedContext())
+        let (context, binary) = (try globals.managedContext(), try binary.load())
         let members = try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
         if let unknown = nodes.first(where: { name in !members.contains { $0.id == name } }) {
             throw Failure("there is no node \(unknown); see: sctl cluster nodes", status: .notFound)
@@ -35,7 +35,9 @@ struct ClusterUpgrade: Verb {
         // A node that is down goes first, because the new version may be its repair.
         let ordered = chosen.filter { $0.nodeStatus != .alive } + chosen.filter { $0.nodeStatus == .alive }
         let outdated = try ordered.compactMap { node in
-            try connectIfOutdated(try context.host(of: node.id), binary: binary).map { (node: node, host: $0) }
+            try connectIfOutdated(node, at: try context.host(of: node.id), binary: binary).map {
+                (node: node, host: $0)
+            }
         }
         for (index, (node, host)) in outdated.enumerated() {
             do {
@@ -58,9 +60,16 @@ struct ClusterUpgrade: Verb {
     }
 
     /// Checks a host, so that a problem stops the upgrade before it changes the first node.
-    private func connectIfOutdated(_ target: SSHHost, binary: NodeBinary) throws -> RemoteHost? {
+    private func connectIfOutdated(_ node: ClusterNode, at target: SSHHost, binary: NodeBinary) throws -> RemoteHost? {
         let host = try RemoteHost.connect(to: target)
         let facts = try host.facts()
+        try facts.checkIsNode(node.id, at: node.address)
+        guard !facts.isUpgrading else {
+            throw Failure(
+                "\(node.id) is still checking an earlier upgrade; try again in two minutes",
+                status: .conflict
+            )
+        }
         guard facts.checksum != binary.checksum else { return nil }
         guard !facts.isPackaged else {
             throw Failure("\(host.name) has Stellar's Debian package; upgrade it there with apt", status: .conflict)

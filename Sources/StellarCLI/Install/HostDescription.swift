@@ -39,7 +39,26 @@ struct HostDescription {
     /// Whether `stellar` comes from the Debian package.
     var isPackaged: Bool { self["packaged"] != nil }
     /// Whether `caddy.service` is running, or starts at boot.
-    var runsCaddy: Bool { self["caddy"] != nil }
+    var runsCaddy: Bool { runs("caddy") }
+    /// Whether `stellar.service` is running, or starts at boot.
+    var runsStellar: Bool { runs("stellar") }
+    /// Whether an upgrade is checking the new version, and may still roll back.
+    var isUpgrading: Bool { runs("stellar-upgrade") }
+
+    private func runs(_ service: String) -> Bool { values["service"]?.contains(service) ?? false }
+
+    /// Guards against an SSH address that now leads to another machine.
+    ///
+    /// - Parameter address: The node's address in the cluster, with or without a port.
+    func checkIsNode(_ name: String, at address: String) throws {
+        let own = links.map(\.address) + [configuration.address].compactMap(\.self)
+        let expected = IPv4Address(String(address.prefix { $0 != ":" }))
+        if nodeName == name, expected.map(own.contains) ?? true { return }
+        throw Failure(
+            "\(host) is not the node \(name) any more; to record its new SSH address, run: sctl node add USER@HOST",
+            status: .conflict
+        )
+    }
 
     private var links: [(address: IPv4Address, subnet: IPv4Subnet)] {
         (values["link"] ?? []).compactMap(IPv4Subnet.parseInterface)

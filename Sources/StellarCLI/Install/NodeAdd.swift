@@ -61,6 +61,7 @@ private struct Enrollment {
         else { throw Failure("no node with a known SSH address is up; see: sctl cluster health", status: .unavailable) }
         let connection = try RemoteHost.connect(to: try context.host(of: peer.node))
         let cluster = try connection.facts()
+        try cluster.checkIsNode(peer.node, at: peer.address)
         let installer = try NodeInstaller(command.options, joining: (address, cluster.configuration))
         (self.peer, self.installer, connections[peer.node]) = (peer, installer, connection)
         others = network.claims.filter { $0.node != installer.name }
@@ -76,9 +77,11 @@ private struct Enrollment {
             ]
             throw failure
         }
-        if installer.isNew, live.contains(installer.name) {
+        if installer.isNew, isListed {
+            let name = installer.name
+            let advice = live.contains(name) ? "" : ", or give that node up with: sctl cluster remove \(name)"
             throw Failure(
-                "the cluster already has a node \(installer.name); choose another name with --name",
+                "the cluster already has a node \(name); choose another name with --name\(advice)",
                 status: .conflict
             )
         }
@@ -109,17 +112,23 @@ private struct Enrollment {
         installer.configuration["JoinToken"] = nil
         try installer.save()
         guard peer.node != installer.name, try await !containersReachPeer() else { return }
+        let advice = "\(installer.name) has joined. To keep apps off it meanwhile: sctl node drain \(installer.name)"
         if overlay == "routes" {
             // Many cloud networks drop packets from addresses that they did not assign.
             console.note("This network does not carry the containers' packets directly")
             overlay = "wireguard"
-            try applyOverlay()
+            do { try applyOverlay() } catch var failure as Failure {
+                failure.notes.append(advice)
+                throw failure
+            }
             guard try await !containersReachPeer() else { return }
         }
-        throw Failure(
-            "\(installer.name) joined, but its containers cannot reach those on \(peer.node); see: sctl cluster health",
+        var failure = Failure(
+            "containers on \(installer.name) cannot reach those on \(peer.node); see: sctl cluster health",
             status: .unavailable
         )
+        failure.notes = [advice]
+        throw failure
     }
 
     /// Runs the new node with the chosen overlay, after switching the nodes that use another one.
@@ -130,7 +139,9 @@ private struct Enrollment {
         for node in outdated {
             console.note("Switching \(node.node) to the overlay \(overlay)".singleLine)
             let host = try connection(to: node.node)
-            var configuration = try host.facts().configuration
+            let facts = try host.facts()
+            try facts.checkIsNode(node.node, at: node.address)
+            var configuration = facts.configuration
             configuration["Overlay"] = overlay
             try host.write(configuration)
             try host.run("start", ["restart"])
@@ -154,7 +165,7 @@ private struct Enrollment {
         var failure = Failure(problems, status: .unavailable)
         failure.notes = [
             "Allow these ports in the servers' and the provider's firewalls, and run this command again.",
-            "If \(installer.name) is behind NAT, pass its public address with --advertise-addr.",
+            "For a node behind NAT, set its public address with: sctl node add USER@HOST --advertise-addr IP",
         ]
         throw failure
     }
@@ -170,7 +181,7 @@ private struct Enrollment {
         for _ in 0..<60 {
             let claims = try await command.withClient(context.endpoint()) { try await $0.network.overview().claims }
             if let own = claims.first(where: { $0.node == installer.name && $0.claimState == .held }) {
-                return try installer.host.run("reach", [own.gateway, peer.gateway]).hasPrefix("yes")
+                return try installer.host.run("reach", [own.gateway, peer.gateway]).hasSuffix("yes\n")
             }
             try await Task.sleep(for: .seconds(1))
         }

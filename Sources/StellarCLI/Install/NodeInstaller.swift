@@ -31,7 +31,7 @@ struct InstallOptions: ParsableArguments {
     }
 }
 
-/// Turns a server into a node. On a server that already is one, it changes only what is missing.
+/// Turns a server into a node. On a server that already is one, it only gives the SSH user access and starts the daemon.
 struct NodeInstaller {
     let host: RemoteHost
     let facts: HostDescription
@@ -64,11 +64,19 @@ struct NodeInstaller {
         guard let local = facts.localAddress else {
             throw Failure("\(host.name) has no IPv4 address, which Stellar needs")
         }
-        let chosen = isNew ? options.advertiseAddr.flatMap { IPv4Address($0) } : configuration.address
-        address = chosen ?? local
+        guard isNew || options.name ?? facts.nodeName == facts.nodeName else {
+            throw Failure(
+                "\(host.name) is already the node \(facts.nodeName), which cannot be renamed",
+                status: .conflict
+            )
+        }
+        let chosen = options.advertiseAddr.flatMap { IPv4Address($0) }
+        address = chosen ?? (isNew ? nil : configuration.address) ?? local
+        if isNew || chosen != nil {
+            configuration.setAddresses(advertised: address, local: facts.hasInterface(with: address) ? address : local)
+        }
         if isNew {
             configuration["NodeID"] = options.name ?? facts.nodeName
-            configuration.setAddresses(advertised: address, local: facts.hasInterface(with: address) ? address : local)
             configuration.setPeer(peer?.address)
             configuration["JoinToken"] = nil
             if let peer {
@@ -84,9 +92,13 @@ struct NodeInstaller {
 
     /// Installs the dependencies, the binary and the service. It does not start the service.
     func install() throws {
-        try checkWebPorts()
-        if let binary { try host.upload(binary) }
-        try host.run("install", binary.map { [$0.checksum] } ?? [])
+        if isNew {
+            try checkWebPorts()
+            if let binary { try host.upload(binary) }
+            try host.run("install", binary.map { [$0.checksum] } ?? [])
+            try SavedContext.forget(host.target)
+        }
+        if isNew || !facts.isRoot { try host.run("grant") }
     }
 
     private func checkWebPorts() throws {
@@ -95,7 +107,7 @@ struct NodeInstaller {
             guard console.isInteractive, console.confirm("\(problem). Stop and disable that Caddy?") else {
                 throw Failure("\(problem); to free them, run there: systemctl disable --now caddy", status: .conflict)
             }
-        } else if isNew, let process = facts.listener(on: 80) ?? facts.listener(on: 443) {
+        } else if let process = facts.listener(on: 80) ?? facts.listener(on: 443) {
             console.note("Warning: \(process) uses port 80 or 443. Stop it before you deploy web apps.".singleLine)
         }
     }
@@ -125,12 +137,18 @@ extension GlobalOptions {
             throw Failure("this command uses SSH, so choose the cluster with --context, not --addr")
         }
         let name = context ?? environmentVariable("STELLAR_CONTEXT")
+        // Other commands would use that daemon, which may belong to another cluster than the current context.
+        if name == nil, let daemon = environmentVariable("STELLAR_ADDR") ?? StellarEndpoint.socket {
+            throw Failure(
+                "this command uses SSH, not \(daemon); choose the cluster with --context (see: sctl context list)"
+            )
+        }
         guard let context = try name.map({ try SavedContext.named($0) }) ?? SavedContext.current(),
             !context.nodes.isEmpty
         else {
             throw Failure(
                 "this machine has no SSH access to a cluster yet; run \"sctl cluster init USER@HOST\" for a new server, "
-                    + "or for one of your nodes, which it does not change"
+                    + "or for one of your nodes"
             )
         }
         return context
@@ -138,14 +156,28 @@ extension GlobalOptions {
 }
 
 extension SavedContext {
+    /// Removes a reinstalled server from all contexts, so that their commands do not reach its new cluster.
+    fileprivate static func forget(_ host: SSHHost) throws {
+        for context in all() {
+            if let node = context.nodes.first(where: { $0.value == host })?.key { try context.forget(node: node) }
+        }
+    }
+
+    /// Forgets a node's SSH address, and the whole context if it has no other.
+    func forget(node: String) throws {
+        if Array(nodes.keys) == [node] { try remove() } else { try setHost(nil, of: node) }
+    }
+
     /// - Throws: ``Failure`` if this machine does not know the node's SSH address.
     func host(of node: String) throws -> SSHHost {
-        guard let host = nodes[node] else {
-            throw Failure(
-                "this machine does not know the SSH address of \(node); to record it, run: sctl node add USER@HOST",
-                status: .notFound
-            )
-        }
+        guard let host = nodes[node] else { throw Self.unknownHost(of: node) }
         return host
+    }
+
+    static func unknownHost(of node: String) -> Failure {
+        Failure(
+            "this machine does not know the SSH address of \(node); to record it, run: sctl node add USER@HOST",
+            status: .notFound
+        )
     }
 }

@@ -23,13 +23,38 @@ struct NodeRemove: Verb {
 
     func run() async throws {
         let (node, context) = (try argument.name, try globals.managedContext())
-        let nodes = try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
-        let member = nodes.first { $0.id == node }
-        guard member != nil || context.nodes[node] != nil else {
-            throw Failure("there is no node \(node); see: sctl cluster nodes", status: .notFound)
+        guard let target = context.nodes[node] else {
+            let nodes = try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
+            guard nodes.contains(where: { $0.id == node }) else {
+                throw Failure("there is no node \(node); see: sctl cluster nodes", status: .notFound)
+            }
+            throw SavedContext.unknownHost(of: node)
         }
-        let host = try connect(to: try context.host(of: node), node: node)
+        let host = try connect(to: target, node: node)
+        let facts = try host.facts()
+        // After an interrupted removal of the last node, no daemon is left to ask.
+        let isStopped = !facts.runsStellar && context.nodes.count == 1
+        let nodes = isStopped ? [] : try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
+        let member = nodes.first { $0.id == node }
         let isLast = member != nil && nodes.count == 1
+        if let member {
+            try facts.checkIsNode(node, at: member.address)
+            guard
+                isLast
+                    || nodes.contains(where: { $0.id != node && $0.nodeStatus == .alive && context.nodes[$0.id] != nil }
+                    )
+            else {
+                throw Failure(
+                    "removing \(node) needs another node that is up, with a known SSH address; to record one, run: sctl node add USER@HOST",
+                    status: .conflict
+                )
+            }
+        } else if facts.runsStellar {
+            throw Failure(
+                "\(host.name) runs Stellar, but is not in this cluster; nothing was changed",
+                status: .conflict
+            )
+        }
         var options = globals
         options.context = context.name
         if isLast {
@@ -49,7 +74,7 @@ struct NodeRemove: Verb {
                 "The node's data is in \(kept) on \(host.name). Delete it when you no longer need it.".singleLine
             )
         }
-        if isLast { try context.remove() } else { try context.setHost(nil, of: node) }
+        try context.forget(node: node)
         report(node, uninstall ? "uninstalled" : "removed")
     }
 

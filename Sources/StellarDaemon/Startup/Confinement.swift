@@ -38,7 +38,7 @@ enum Confinement {
         guard getenv(mark) == nil else { return }
         // A kernel with the older kind of iptables loads its module only for who may load modules.
         await HostModules.load()
-        do { try await AppArmorProfile.load() } catch {
+        do { if !AppArmorProfile.isLoaded { try await AppArmorProfile.load() } } catch {
             logger.warning("cannot load the AppArmor profile for containers", metadata: ["reason": "\(error)"])
         }
         // The memory of the daemon, of Caddy and of credential helpers has keys.

@@ -3,6 +3,7 @@ package import Logging
 import ServiceLifecycle
 import StellarAgent
 import StellarCore
+import StellarRuntime
 import StellarSystem
 import UnixSignals
 
@@ -24,6 +25,11 @@ package struct Daemon: Sendable {
         try configuration.validate()
         self.configuration = configuration
         self.logger = logger
+    }
+
+    /// Loads or updates the AppArmor profile for containers. ``run()`` loads it only if it is missing.
+    package static func loadAppArmorProfile() async throws {
+        try await AppArmorProfile.load()
     }
 
     /// Runs until SIGTERM or SIGINT, which leave the containers running, or SIGUSR1, which stops them first.

@@ -26,14 +26,14 @@ package struct ContainerCgroup: Sendable {
         access("\(unified)/cgroup.freeze", F_OK) == 0 || access("\(freezer)/freezer.state", F_OK) == 0
     }
 
-    /// Freezes or thaws the group's processes, and waits up to seven seconds for that to take effect.
+    /// Freezes or thaws the group's processes, and waits about ten seconds at most for that to take effect.
     func setFrozen(_ isFrozen: Bool) async throws {
         let isUnified = access("\(unified)/cgroup.freeze", F_OK) == 0
         let control = isUnified ? "\(unified)/cgroup.freeze" : "\(freezer)/freezer.state"
         let thawed = isUnified ? "0" : "THAWED"
         let value = isFrozen ? (isUnified ? "1" : "FROZEN") : thawed
         // Short attempts get past a stuck execve(2). Long ones give a process in a slow disk write the time to finish it.
-        for polls in [10, 10, 10, 20, 50, 100, 500] {
+        for polls in [10, 10, 10, 100] + Array(repeating: 10, count: 45) + [500] {
             try await Self.write(value, to: control)
             for _ in 0..<polls {
                 guard let state = ProcFile.read(isUnified ? "\(unified)/cgroup.events" : control) else { return }

@@ -31,6 +31,13 @@ struct InstallTests {
         #expect(host.sharesPrivateLink(own, with: others.compactMap { IPv4Address($0) }) == isShared)
     }
 
+    @Test func anSSHAddressThatLeadsToAnotherMachineIsRefused() throws {
+        let host = try host("hostname=web-1\nlink=10.0.0.2/24")
+        try host.checkIsNode("web-1", at: "10.0.0.2:9000")
+        #expect(throws: Failure.self) { try host.checkIsNode("web-2", at: "10.0.0.2:9000") }
+        #expect(throws: Failure.self) { try host.checkIsNode("web-1", at: "10.0.0.22:9000") }
+    }
+
     @Test func aNewNodeInheritsTheSettingsOfTheClusterButNotOfItsPeer() throws {
         var new = try #require(NodeConfiguration(#"{"nodeid": "b", "overlay": "routes", "Debug": true}"#))
         let peer = #"{"NodeID": "a", "Overlay": "vxlan", "VXLANID": 7, "joinToken": "t", "DataDir": "/a"}"#
