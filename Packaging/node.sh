@@ -37,6 +37,7 @@ put() {
 # Waits for a command that an earlier, interrupted run has left running.
 lock() {
     exec 9> /run/stellar-setup.lock
+    flock --nonblock 9 || echo "Waiting for an earlier run, which is still working on this host" >&2
     flock --timeout 900 9 || fail "another installation or upgrade is still running; try again later"
 }
 

@@ -80,7 +80,9 @@ struct Program {
         var status: CInt = -1
         while waitpid(pid, &status, 0) < 0 && errno == EINTR {}
         for (number, handler) in zip(signals, previous) { signal(number, handler) }
-        guard Self.forwardedSignal.load(ordering: .relaxed) == 0 else { throw Failure("interrupted") }
+        guard Self.forwardedSignal.load(ordering: .relaxed) == 0 else {
+            throw Failure("interrupted", status: .interrupted)
+        }
         // WIFEXITED and WEXITSTATUS of wait(2), which are macros.
         return status & 0x7F == 0 ? Int(status >> 8 & 0xFF) : -1
     }

@@ -42,7 +42,7 @@ extension Verb {
 extension CommandConfiguration {
     /// Aliases that users are likely to type out of habit, keyed by command name.
     private static let shortNames = [
-        "uncordon": ["undrain"], "list": ["ls"], "delete": ["rm", "remove"], "nodes": ["list", "ls"],
+        "uncordon": ["undrain"], "list": ["ls"], "delete": ["rm", "remove"], "remove": ["rm"], "nodes": ["list", "ls"],
     ]
 
     /// Returns the configuration for a leaf command.

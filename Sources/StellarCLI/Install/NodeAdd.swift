@@ -6,7 +6,7 @@ struct NodeAdd: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "add",
         abstract: "Install Stellar on a server over SSH, and add it to the cluster.",
-        usage: "sctl [global options] node add [--name <name>] [--advertise-addr <ip>] <[user@]host>",
+        usage: "sctl [global options] node add [--name <name>] [--advertise-addr <ip>] [--binary <file>] <[user@]host>",
         discussion: """
             The nodes must reach each other on ports 9000/tcp, 7946/tcp and 7946/udp. Unless they all share a private \
             network, they also need 51820/udp: the whole cluster then switches to WireGuard, which interrupts traffic \
@@ -26,7 +26,8 @@ struct NodeAdd: Verb {
         var enrollment = try await Enrollment(self, context: try globals.managedContext())
         try await enrollment.run()
         let installer = enrollment.installer
-        let outcome = installer.isNew ? "joined the cluster" : "is already in the cluster"
+        let outcome =
+            installer.isNew ? "joined the cluster" : "is already in the cluster, and its SSH address is recorded"
         let text = "\(installer.name) \(outcome) (address \(installer.address), overlay \(enrollment.overlay))."
         report(installer.name, installer.isNew ? "added" : "unchanged", text.singleLine)
     }

@@ -60,6 +60,10 @@ struct NodeInstaller {
         guard facts.obstacles.isEmpty else { throw Failure(facts.obstacles, status: .conflict) }
         let isNew = facts.cluster == nil
         binary = isNew && !facts.isPackaged ? try options.binary.load() : nil
+        guard binary != nil || options.binary.binary == nil else {
+            let advice = facts.isPackaged ? "upgrade its package with apt" : "use: sctl cluster upgrade --binary FILE"
+            throw Failure("\(host.name) already has Stellar; to replace it, \(advice)", status: .conflict)
+        }
         try binary?.checkRuns(on: facts)
         guard let local = facts.localAddress else {
             throw Failure("\(host.name) has no IPv4 address, which Stellar needs")
@@ -147,8 +151,8 @@ extension GlobalOptions {
             !context.nodes.isEmpty
         else {
             throw Failure(
-                "this machine has no SSH access to a cluster yet; run \"sctl cluster init USER@HOST\" for a new server, "
-                    + "or for one of your nodes"
+                "this machine has no SSH access to a cluster yet; run \"sctl cluster init USER@HOST\", which sets up a new "
+                    + "server or logs in to an existing node"
             )
         }
         return context

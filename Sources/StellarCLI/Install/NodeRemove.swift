@@ -17,7 +17,10 @@ struct NodeRemove: Verb {
     )
 
     @OptionGroup var argument: NodeArgument
-    @Flag(help: "Also remove the binary, the service and the firewall rules. The packages and the data stay.")
+    @Flag(
+        help:
+            "Also remove the binary, the service and the firewall rules. The data moves to /var/lib/stellar/removed-DATE."
+    )
     var uninstall = false
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 

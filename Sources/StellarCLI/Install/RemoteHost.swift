@@ -119,11 +119,17 @@ final class RemoteHost {
     }
 
     private func ssh(_ command: String, input: [UInt8] = []) throws -> (status: Int, output: String) {
-        let result = try Program("ssh").output(of: arguments + [command], input: input)
+        let result: (status: Int, output: String)
+        do {
+            result = try Program("ssh").output(of: arguments + [command], input: input)
+        } catch var failure as Failure where failure.status == .interrupted {
+            failure.notes = ["The current step may still finish on \(name). It is safe to run this command again."]
+            throw failure
+        }
         guard result.status == Self.connectionFailed else { return result }
         let message =
             directory == nil
-            ? "cannot connect to \(name); check that \"ssh \(name)\" works"
+            ? "cannot connect to \(name); check that \"ssh \(target.port.map { "-p \($0) " } ?? "")\(name)\" works"
             : "lost the connection to \(name); it is safe to run this command again"
         throw Failure(message, status: .unavailable)
     }
@@ -144,7 +150,9 @@ extension RemoteHost {
 extension SSHHost {
     /// Parses a command-line argument: `[USER@]HOST[:PORT]`, optionally after `ssh://`.
     init(argument: String) throws {
-        guard let host = SSHHost(argument.hasPrefix("ssh://") ? argument : "ssh://\(argument)") else {
+        guard let host = SSHHost(argument.hasPrefix("ssh://") ? argument : "ssh://\(argument)"),
+            !host.destination.hasSuffix("@")
+        else {
             throw Failure("invalid host \(quoted(argument)); use [USER@]HOST[:PORT], such as root@203.0.113.7")
         }
         self = host
