@@ -167,7 +167,7 @@ deploys_behind_ufw() {
 confines_containers() {
     has 'stellar-default (enforce)' sctl exec shop.web.0 -- cat /proc/1/attr/current /proc/self/attr/current
     has 'AppArmor confines' on 1 'stellar doctor'
-    on 1 '! journalctl --unit stellar | grep -E "keeps (capabilities|system calls)|Failed to"'
+    on 1 '! journalctl _PID=$(systemctl show -P MainPID stellar) | grep -E "keeps (capabilities|system calls)|Failed to"'
 }
 
 keeps_containers_when_the_daemon_restarts() {
