@@ -7,8 +7,7 @@ COPY scripts scripts
 RUN scripts/packages.sh build
 COPY . .
 ARG STELLAR_COMMIT
-ARG PRODUCTS
-RUN scripts/release.sh $PRODUCTS
+RUN scripts/release.sh
 
 FROM scratch
 COPY --from=build /src/bin/ /

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # demo.sh: runs an app on this machine, from nothing (`make demo`). Installs missing packages, builds (unless Stellar's
-# package is installed), starts a registry (and
-# containerd, unless it runs), and runs the commands of the README. Leaves the app running; `make demo-clean` removes all of it.
+# package is installed), starts a registry (and containerd, unless it runs), and runs the commands of the README. Leaves the app
+# running; `make demo-clean` removes all of it.
 #
 # Can run again, also after it was interrupted: it uses what runs already, and replaces the daemon by the new build.
 set -euo pipefail
@@ -42,7 +42,7 @@ get_programs() {
     [ -z "$prebuilt" ] || return 0
     step "Build (the first one takes some minutes)"
     scripts/swift-version.sh
-    # A debug build takes about half as long as a release build, and `make test` reuses it.
+    # A debug build compiles faster than a release build, and `make test` reuses it.
     local product
     for product in stellar sctl stellar-log; do swift build "${lean_build[@]}" --product $product 8>&-; done
 }

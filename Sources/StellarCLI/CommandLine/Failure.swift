@@ -11,14 +11,14 @@ struct Failure: Error, Equatable, JSONMessage {
     /// The name of the gRPC status code, or nil if the error did not come from a daemon.
     private(set) var code: String?
 
-    init(_ message: String, status: SctlExit = .failure) {
-        self.messages = [message]
-        self.status = status
+    init(_ message: String, status: SctlExit = .failure, notes: [String] = []) {
+        self.init([message], status: status, notes: notes)
     }
 
-    init(_ messages: [String], status: SctlExit) {
+    init(_ messages: [String], status: SctlExit, notes: [String] = []) {
         self.messages = messages
         self.status = status
+        self.notes = notes
     }
 
     /// Wraps a daemon's error.

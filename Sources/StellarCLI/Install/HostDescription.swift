@@ -1,6 +1,6 @@
 import StellarCore
 
-/// What the installer knows about a server before it changes anything: the output of `node.sh facts`.
+/// A server's operating system, addresses and services, parsed from the output of `node.sh facts`.
 struct HostDescription {
     /// The packages and the binary need about 400 MB.
     private static let minimumFreeKilobytes = 1 << 20
@@ -52,7 +52,7 @@ struct HostDescription {
     /// - Parameter address: The node's address in the cluster, with or without a port.
     func checkIsNode(_ name: String, at address: String) throws {
         let own = links.map(\.address) + [configuration.address].compactMap(\.self)
-        let expected = IPv4Address(String(address.prefix { $0 != ":" }))
+        let expected = IPv4Address(ignoringPort: address)
         if nodeName == name, expected.map(own.contains) ?? true { return }
         throw Failure(
             "\(host) is not the node \(name) any more; to record its new SSH address, run: sctl node add USER@HOST",

@@ -68,15 +68,14 @@ private struct Enrollment {
         others = network.claims.filter { $0.node != installer.name }
         let isListed = nodes.contains { $0.id == installer.name }
         if !installer.isNew, installer.facts.cluster != cluster.cluster || !isListed {
-            var failure = Failure(
+            throw Failure(
                 "\(installer.host.name) belongs to another cluster, or was removed from this one",
-                status: .conflict
+                status: .conflict,
+                notes: [
+                    "Take it out of that cluster first: sctl --context CLUSTER node remove --uninstall \(installer.name)",
+                    "Or run there: systemctl stop stellar && mv /var/lib/stellar /var/lib/stellar.old",
+                ]
             )
-            failure.notes = [
-                "Take it out of that cluster first: sctl --context CLUSTER node remove --uninstall \(installer.name)",
-                "Or run there: systemctl stop stellar && mv /var/lib/stellar /var/lib/stellar.old",
-            ]
-            throw failure
         }
         if installer.isNew, isListed {
             let name = installer.name
@@ -124,12 +123,11 @@ private struct Enrollment {
             }
             guard try await !containersReachPeer() else { return }
         }
-        var failure = Failure(
+        throw Failure(
             "containers on \(installer.name) cannot reach those on \(peer.node); see: sctl cluster health",
-            status: .unavailable
+            status: .unavailable,
+            notes: [advice]
         )
-        failure.notes = [advice]
-        throw failure
     }
 
     /// Runs the new node with the chosen overlay, after switching the nodes that use another one.
@@ -163,12 +161,14 @@ private struct Enrollment {
             problems.append("\(from.name) cannot reach \(to.name) (\(address)) on \(blocked.joined(separator: ", "))")
         }
         guard !problems.isEmpty else { return }
-        var failure = Failure(problems, status: .unavailable)
-        failure.notes = [
-            "Allow these ports in the servers' and the provider's firewalls, and run this command again.",
-            "For a node behind NAT, set its public address with: sctl node add USER@HOST --advertise-addr IP",
-        ]
-        throw failure
+        throw Failure(
+            problems,
+            status: .unavailable,
+            notes: [
+                "Allow these ports in the servers' and the provider's firewalls, and run this command again.",
+                "For a node behind NAT, set its public address with: sctl node add USER@HOST --advertise-addr IP",
+            ]
+        )
     }
 
     private mutating func connection(to node: String) throws -> RemoteHost {

@@ -30,7 +30,7 @@ struct NodeConfiguration: Equatable {
 
     /// The address at which other nodes reach this one, if the file has it.
     var address: IPv4Address? {
-        (self["AdvertiseAddress"] ?? self["ClusterAddress"]).flatMap { IPv4Address(String($0.prefix { $0 != ":" })) }
+        (self["AdvertiseAddress"] ?? self["ClusterAddress"]).flatMap { IPv4Address(ignoringPort: $0) }
     }
 
     /// - Parameter local: The address to listen on, which differs from `advertised` behind NAT.
@@ -59,4 +59,9 @@ struct NodeConfiguration: Equatable {
     }
 
     static func == (a: Self, b: Self) -> Bool { a.text == b.text }
+}
+
+extension IPv4Address {
+    /// Parses `ADDRESS` or `ADDRESS:PORT`.
+    init?(ignoringPort text: String) { self.init(String(text.prefix { $0 != ":" })) }
 }

@@ -174,14 +174,12 @@ extension SavedContext {
 
     /// - Throws: ``Failure`` if this machine does not know the node's SSH address.
     func host(of node: String) throws -> SSHHost {
-        guard let host = nodes[node] else { throw Self.unknownHost(of: node) }
+        guard let host = nodes[node] else {
+            throw Failure(
+                "this machine does not know the SSH address of \(node); to record it, run: sctl node add USER@HOST",
+                status: .notFound
+            )
+        }
         return host
-    }
-
-    static func unknownHost(of node: String) -> Failure {
-        Failure(
-            "this machine does not know the SSH address of \(node); to record it, run: sctl node add USER@HOST",
-            status: .notFound
-        )
     }
 }

@@ -26,14 +26,13 @@ struct NodeRemove: Verb {
 
     func run() async throws {
         let (node, context) = (try argument.name, try globals.managedContext())
-        guard let target = context.nodes[node] else {
+        if context.nodes[node] == nil {
             let nodes = try await withClient(context.endpoint()) { try await $0.cluster.nodes() }
             guard nodes.contains(where: { $0.id == node }) else {
                 throw Failure("there is no node \(node); see: sctl cluster nodes", status: .notFound)
             }
-            throw SavedContext.unknownHost(of: node)
         }
-        let host = try connect(to: target, node: node)
+        let host = try connect(to: try context.host(of: node), node: node)
         let facts = try host.facts()
         // After an interrupted removal of the last node, no daemon is left to ask.
         let isStopped = !facts.runsStellar && context.nodes.count == 1
@@ -42,11 +41,8 @@ struct NodeRemove: Verb {
         let isLast = member != nil && nodes.count == 1
         if let member {
             try facts.checkIsNode(node, at: member.address)
-            guard
-                isLast
-                    || nodes.contains(where: { $0.id != node && $0.nodeStatus == .alive && context.nodes[$0.id] != nil }
-                    )
-            else {
+            let others = nodes.filter { $0.id != node && $0.nodeStatus == .alive && context.nodes[$0.id] != nil }
+            guard isLast || !others.isEmpty else {
                 throw Failure(
                     "removing \(node) needs another node that is up, with a known SSH address; to record one, run: sctl node add USER@HOST",
                     status: .conflict
@@ -107,8 +103,10 @@ struct NodeRemove: Verb {
         if node.nodeStatus == .alive { try await drain.drain() }
         let volumes = try await drain.primaries(on: node.id).filter { !$0.global }.map(\.id)
         guard !volumes.isEmpty else { return }
-        var failure = Failure("\(node.id) still has the volumes \(volumes.joined(separator: ", "))", status: .conflict)
-        failure.notes = ["Move each with 'sctl volumes move', or delete it with 'sctl volumes delete'. Then try again."]
-        throw failure
+        throw Failure(
+            "\(node.id) still has the volumes \(volumes.joined(separator: ", "))",
+            status: .conflict,
+            notes: ["Move each with 'sctl volumes move', or delete it with 'sctl volumes delete'. Then try again."]
+        )
     }
 }

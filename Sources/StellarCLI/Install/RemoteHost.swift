@@ -60,9 +60,10 @@ final class RemoteHost {
         let result = try ssh(words.map(\.shellQuoted).joined(separator: " "), input: password)
         guard result.status != 0 else { return result.output }
         let lines = result.output.split(whereSeparator: \.isNewline).map(String.init)
-        var failure = Failure("\(name): \(lines.first ?? "the step \"\(command)\" failed")")
-        failure.notes = lines.dropFirst().map { "  \($0)" }
-        throw failure
+        throw Failure(
+            "\(name): \(lines.first ?? "the step \"\(command)\" failed")",
+            notes: lines.dropFirst().map { "  \($0)" }
+        )
     }
 
     /// Describes the host.

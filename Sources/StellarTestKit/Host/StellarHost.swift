@@ -28,8 +28,6 @@ package final class StellarHost {
     package var flags: [String] = []
     /// More options of every `sctl`: those for TLS.
     package var clientOptions: [String] = []
-    /// The daemon's executable, from the next ``start()`` on.
-    package var program = BuiltProduct.path("stellar")
 
     /// Limit for the start of a daemon: a debug build on a busy machine with two cores.
     package static let startLimit = Duration.seconds(180)
@@ -138,7 +136,7 @@ package final class StellarHost {
     package func launch() throws {
         // The daemon must not use the credentials of the user who runs the test.
         daemon = try BackgroundProcess(
-            program,
+            BuiltProduct.path("stellar"),
             arguments + flags,
             log: log,
             environment: ["DOCKER_CONFIG": "\(directory)/docker"]
