@@ -131,7 +131,8 @@ changes_nothing_the_second_time() {
     local state='systemctl show -p MainPID stellar; stat -c "%n %y" /etc/stellar.json /usr/local/bin/stellar /var/lib/dpkg/status'
     local before
     before=$(on 1 "$state")
-    has 'already part of a cluster' sctl cluster init root@vm1
+    has 'already part of a cluster' sctl cluster init root@vm1 --binary "$work/old"
+    refused 'has another version' sctl cluster init root@vm1 --binary "$bin/stellar"
     [ "$(on 1 "$state")" = "$before" ]
 }
 

@@ -5,7 +5,7 @@ import StellarDaemon
 struct DoctorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "doctor",
-        abstract: "Examine this host: what a node needs, what is wrong, and what to do about it.",
+        abstract: "Check whether this machine can run as a node.",
         discussion:
             "Changes nothing. Works with and without a running daemon. Exits with 1 if there is a problem; warnings do not count."
     )

@@ -16,5 +16,6 @@ struct HealthCommand: AsyncParsableCommand {
         if let peers = health.peers { print("peers: \(peers)") }
         for problem in health.problems { print("problem: \(problem)") }
         guard health.problems.isEmpty else { throw ExitCode(ExitStatus.failure.rawValue) }
+        print("healthy")
     }
 }

@@ -17,7 +17,10 @@ struct DoctorTests {
     }
 
     @Test func nothingIsWrongWithAHealthyHost() {
-        #expect(healthy.findings.allSatisfy { $0.grade == .ok && $0.remedy.isEmpty }, "\(healthy.findings)")
+        #expect(
+            healthy.findings.allSatisfy { [.ok, .note].contains($0.grade) && $0.remedy.isEmpty },
+            "\(healthy.findings)"
+        )
     }
 
     @Test func eachFaultIsNamedWithItsRemedy() {
@@ -50,7 +53,7 @@ struct DoctorTests {
         for (grade, words, fault) in faults {
             var host = healthy
             fault(&host)
-            let wrong = host.findings.filter { $0.grade != .ok }
+            let wrong = host.findings.filter { ![.ok, .note].contains($0.grade) }
             #expect(wrong.count == 1 && wrong[0].grade == grade, "\(words): \(wrong)")
             #expect(wrong.allSatisfy { $0.text.contains(words) && !$0.remedy.isEmpty }, "\(words): \(wrong)")
         }
@@ -61,7 +64,7 @@ struct DoctorTests {
         host.daemon = .running(problems: ["the clock of ctr-02 is 10 s ahead"])
         #expect(host.findings.last?.text == "the daemon reports: the clock of ctr-02 is 10 s ahead")
         host.daemon = .running(problems: [])
-        #expect(host.findings.allSatisfy { $0.grade == .ok })
+        #expect(host.findings.allSatisfy { [.ok, .note].contains($0.grade) })
         // Without root, most of it cannot be seen.
         host.isRoot = false
         #expect(host.findings.map(\.grade) == [.problem])

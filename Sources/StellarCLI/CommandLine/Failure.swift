@@ -71,7 +71,9 @@ struct Failure: Error, Equatable, JSONMessage {
         let advice =
             mayBeRefused
             ? "the node may be down, or your access may have ended; try again, or name another node with --addr"
-            : "is the daemon up? start it with \"stellar server\", or name another with --addr or STELLAR_ADDR"
+            : endpoint?.description == StellarEndpoint.defaultAddress
+                ? "no daemon runs on this machine; to set up a server or connect to one, run: sctl cluster init USER@HOST"
+                : "check that the daemon is running there, or choose another node with --addr"
         return Failure("\(reason.singleLine) (\(advice))", status: .unavailable)
     }
 }

@@ -28,7 +28,8 @@ struct NodeAdd: Verb {
         let installer = enrollment.installer
         let outcome =
             installer.isNew ? "joined the cluster" : "is already in the cluster, and its SSH address is recorded"
-        let text = "\(installer.name) \(outcome) (address \(installer.address), overlay \(enrollment.overlay))."
+        let network = enrollment.overlay == "routes" ? "direct routing" : "overlay \(enrollment.overlay)"
+        let text = "\(installer.name) \(outcome) (address \(installer.address), \(network))."
         report(installer.name, installer.isNew ? "added" : "unchanged", text.singleLine)
     }
 }

@@ -60,9 +60,9 @@ struct NodeInstaller {
         guard facts.obstacles.isEmpty else { throw Failure(facts.obstacles, status: .conflict) }
         let isNew = facts.cluster == nil
         binary = isNew && !facts.isPackaged ? try options.binary.load() : nil
-        guard binary != nil || options.binary.binary == nil else {
+        if binary == nil, options.binary.binary != nil, try options.binary.load().checksum != facts.checksum {
             let advice = facts.isPackaged ? "upgrade its package with apt" : "use: sctl cluster upgrade --binary FILE"
-            throw Failure("\(host.name) already has Stellar; to replace it, \(advice)", status: .conflict)
+            throw Failure("\(host.name) has another version of Stellar; to replace it, \(advice)", status: .conflict)
         }
         try binary?.checkRuns(on: facts)
         guard let local = facts.localAddress else {

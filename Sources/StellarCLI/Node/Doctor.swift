@@ -4,9 +4,9 @@ import ArgumentParser
 struct Doctor: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "doctor",
-        abstract: "Examine this host: what a node needs, what is wrong, and what to do about it.",
+        abstract: "Check whether this machine can run as a node.",
         usage: "sctl doctor [--config <file>]",
-        discussion: "Runs 'stellar doctor', the program beside sctl or in PATH, as root on the host itself."
+        discussion: "Run it as root. To check a server instead, run: ssh root@HOST stellar doctor"
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -15,6 +15,7 @@ struct Doctor: Verb {
     var config: String?
 
     func run() async throws {
+        console.note("Checking this machine. To check a server, run: ssh root@HOST stellar doctor")
         try SiblingProgram.run("stellar", arguments: ["doctor"] + (config.map { ["--config", $0] } ?? []))
     }
 }

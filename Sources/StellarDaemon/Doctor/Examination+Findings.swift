@@ -142,13 +142,14 @@ extension Examination {
 
     private var firewall: [Finding] {
         let ports = [
-            Finding.ok("a firewall must allow these ports from other nodes: \(nodePorts.joined(separator: ", "))"),
-            Finding.ok("a firewall must allow these ports for web apps: \(proxyPorts.joined(separator: ", "))"),
+            Finding.note("open these ports to the other nodes: \(nodePorts.joined(separator: ", "))"),
+            Finding.note("open these ports for web apps: \(proxyPorts.joined(separator: ", "))"),
         ]
         switch containerDNS {
         case nil: return ports
         case .answered: return ports + [.ok("DNS works from inside a container")]
-        case .noContainer: return ports + [.ok("DNS was not tested from a container: deploy an app to this node first")]
+        case .noContainer:
+            return ports + [.note("DNS was not tested from a container: deploy an app to this node first")]
         case .noAnswer(let container):
             let problem = Finding.problem(
                 "DNS does not work in containers: \(container) got no answer from this node's nameserver",

@@ -4,6 +4,8 @@ package struct Finding: Sendable, Hashable {
     package enum Grade: String, Sendable {
         /// It is as it should be.
         case ok
+        /// Information about something that was not checked.
+        case note
         /// The node works, and something is missing or may go wrong.
         case warning
         /// Containers, or the daemon, do not work.
@@ -18,6 +20,8 @@ package struct Finding: Sendable, Hashable {
     package var remedy: String
 
     static func ok(_ text: String) -> Finding { Finding(grade: .ok, text: text, remedy: "") }
+
+    static func note(_ text: String) -> Finding { Finding(grade: .note, text: text, remedy: "") }
 
     static func warning(_ text: String, _ remedy: String) -> Finding {
         Finding(grade: .warning, text: text, remedy: remedy)

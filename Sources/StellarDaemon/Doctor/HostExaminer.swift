@@ -62,7 +62,7 @@ struct HostExaminer: Sendable {
             ("bridges", link + ["bridge"], kernel),
             ("pairs of interfaces (veth)", link + ["veth"], kernel),
             (
-                "address translation (iptables)",
+                "NAT",
                 ["-n", "iptables", "-t", "nat", "-A", "POSTROUTING", "-j", "MASQUERADE"],
                 "apt-get install iptables; if it is there, \(kernel)"
             ),
@@ -134,7 +134,7 @@ struct HostExaminer: Sendable {
         return [
             ("runc", host, "apt-get install runc"), ("iptables", host, "apt-get install iptables"),
             ("bridge (CNI plugin)", plugins, debian), ("loopback (CNI plugin)", plugins, debian),
-            (Self.proxy, host, "apt-get install caddy"),
+            (Self.proxy, host, "apt-get install caddy; systemctl disable --now caddy"),
             (Self.rsync, "/usr/bin:/bin", "apt-get install rsync"),
             (Self.zstd, "/usr/bin:/bin", "apt-get install zstd"),
         ].map { name, folders, remedy in
