@@ -72,8 +72,8 @@ struct Failure: Error, Equatable, JSONMessage {
             mayBeRefused
             ? "the node may be down, or your access may have ended; try again, or name another node with --addr"
             : endpoint?.description == StellarEndpoint.defaultAddress
-                ? "no daemon runs on this machine; to set up a server or connect to one, run: sctl cluster init USER@HOST"
-                : "check that the daemon is running there, or choose another node with --addr"
+                ? "set up a server or connect to one with \"sctl cluster init USER@HOST\", or start a daemon here with \"stellar server\""
+                : "start the daemon with \"stellar server\", or choose another node with --addr"
         return Failure("\(reason.singleLine) (\(advice))", status: .unavailable)
     }
 }
