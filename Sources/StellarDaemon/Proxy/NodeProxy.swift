@@ -396,8 +396,10 @@ actor NodeProxy {
         }
     }
 
-    /// How long Caddy may take to start, or to finish its requests and exit.
-    private static let processLimit = Duration.seconds(20)
+    /// How long Caddy may take to start. A small node that is also starting containers can need half a minute.
+    private static let startLimit = Duration.seconds(90)
+    /// How long Caddy may take to finish its requests and exit.
+    private static let stopLimit = Duration.seconds(20)
 
     /// Starts the proxy's processes if they are not running, and stops them when no app needs them.
     private func keepRunning() async {
@@ -455,15 +457,16 @@ actor NodeProxy {
             await certificates.plan(routes.publicHosts, authority: settings.authority.folder)
             if parts.running(.names) == nil { try await parts.startNames(clock: clock) }
         }
-        let end = clock.now + Self.processLimit
+        let start = clock.now
         while let process = parts.running(.caddy) {
             // A Caddy that an earlier daemon started may still listen on other ports.
             if await admin.isConfigured(), !isNew || acceptsConnections { return await adopt(process) }
-            guard clock.now < end else {
+            guard clock.now - start < Self.startLimit else {
                 process.signal(SIGKILL)
-                throw DiskError(.unavailable, "caddy did not start within \(GoDuration.format(Self.processLimit))")
+                throw DiskError(.unavailable, "caddy did not start within \(GoDuration.format(Self.startLimit))")
             }
-            try await clock.sleep(for: .milliseconds(25))
+            // On a slow machine, frequent checks would take the processor away from Caddy.
+            try await clock.sleep(for: max(.milliseconds(25), (clock.now - start) / 20))
         }
         throw DiskError(.unavailable, exitReason)
     }
@@ -500,7 +503,7 @@ actor NodeProxy {
         status = .failed(reason)
         loaded = nil
         caddy.signal(SIGTERM)
-        let end = clock.now + Self.processLimit
+        let end = clock.now + Self.stopLimit
         while caddy.isRunning, clock.now < end {
             guard (try? await clock.sleep(for: .milliseconds(25))) != nil else { return }
         }
