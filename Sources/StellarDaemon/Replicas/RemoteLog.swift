@@ -19,6 +19,8 @@ final class RemoteLog: LogSource {
         /// Since when a response is awaited.
         var waiting: ContinuousClock.Instant?
         var problem: String?
+        /// Whether the node answered that it has none of the requested logs, which is not a failure.
+        var hasNoLogs = false
     }
 
     private let node: String
@@ -58,20 +60,32 @@ final class RemoteLog: LogSource {
                 if !response.records.isEmpty { return response.records }
             }
         } catch {
-            let cause = Cause(of: error)
-            // It has none of the app's replicas.
-            if cause.code != .notFound { state.withLock { $0.problem = $0.problem ?? "\(node): \(cause.message)" } }
+            record(error)
         }
         return []
+    }
+
+    private func record(_ error: any Error) {
+        let cause = Cause(of: error)
+        state.withLock { state in
+            if cause.code == .notFound {
+                state.hasNoLogs = true
+            } else {
+                state.problem = state.problem ?? "\(node): \(cause.message)"
+            }
+        }
     }
 
     /// Passes on what is new, until the node is gone.
     func follow(_ send: ReplicaLogs.Send) async throws {
         var iterator = responses.makeAsyncIterator()
-        while let response = try? await iterator.next() {
-            if !response.live { try await send(response) }
+        while true {
+            var next: ReplicaLogsResponse?
+            do { next = try await iterator.next() } catch { record(error) }
+            guard let next else { break }
+            if !next.live { try await send(next) }
         }
-        guard !Task.isCancelled else { return }
+        guard !Task.isCancelled, !state.withLock({ $0.hasNoLogs }) else { return }
         try await send(.with { $0.warning = "lost the connection to \(node)" })
     }
 }
