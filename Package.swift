@@ -20,10 +20,13 @@ let swiftSettings: [SwiftSetting] =
 // Packages that would pull full Foundation (46 MB of ICU) into the binary have those traits switched off.
 let dependencies: [Package.Dependency] = [
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
+    .package(url: "https://github.com/apple/swift-async-algorithms", from: "1.1.4"),
     .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
+    .package(url: "https://github.com/apple/swift-http-types", from: "1.8.0", traits: []),
     .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
     .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
     .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
+    .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1", traits: []),
     .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
     .package(url: "https://github.com/swiftlang/swift-subprocess", from: "1.0.2", traits: []),
 ]
@@ -73,6 +76,7 @@ let package = Package(
         .library(name: "StellarRPC", targets: ["StellarRPC"]),
         // For the fuzz package: there is nothing in them that others see.
         .library(name: "StellarDaemon", targets: ["StellarDaemon"]),
+        .library(name: "StellarGateway", targets: ["StellarGateway"]),
         .library(name: "StellarState", targets: ["StellarState"]),
         .library(name: "StellarGossip", targets: ["StellarGossip"]),
         .library(name: "StellarNet", targets: ["StellarNet"]),
@@ -126,8 +130,18 @@ let package = Package(
             [
                 "StellarAPI", "StellarCore", "StellarGossip", "StellarLogs", "StellarNet", "StellarRPC",
                 "StellarRPCProtobuf", "StellarRuntime", "StellarStorage", "StellarStore",
-                "StellarAgent", "StellarOrchestrator", "StellarState", "StellarSystem", lifecycle, logging, protobuf,
-                signals,
+                "StellarAgent", "StellarGateway", "StellarOrchestrator", "StellarState", "StellarSystem", lifecycle,
+                logging, protobuf, signals,
+            ] + nio
+        ),
+        // The HTTP API and the dashboard, on top of the gRPC handlers.
+        library(
+            "StellarGateway",
+            [
+                "CStellarDashboard", "StellarAPI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", logging, protobuf,
+                .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
+                .product(name: "HTTPTypes", package: "swift-http-types"),
+                .product(name: "HummingbirdCore", package: "hummingbird"),
             ] + nio
         ),
         // Runs this node's replicas.
@@ -191,6 +205,7 @@ let package = Package(
         system("CZlib", "zlib", apt: "zlib1g-dev"),
         .target(name: "CCurl", cSettings: [.define("_GNU_SOURCE")]),
         .target(name: "CStellarLinux", cSettings: [.define("_GNU_SOURCE")]),
+        .target(name: "CStellarDashboard"),
         .target(name: "CStellarPackaging"),
         .target(name: "CStellarVersion", cSettings: [.define("STELLAR_COMMIT", to: "\"\(commit)\"")]),
 
@@ -251,8 +266,8 @@ let package = Package(
             [
                 "StellarDaemon", "StellarTestKit", "StellarStorage", "StellarStore", "StellarAPI", "StellarCore",
                 "StellarGossip", "StellarLogs", "StellarNet", "StellarRPC", "StellarRPCProtobuf", "StellarRuntime",
-                "StellarAgent", "StellarOrchestrator", "StellarSimulator", "StellarState", "StellarSystem",
-                logging,
+                "StellarAgent", "StellarGateway", "StellarOrchestrator", "StellarSimulator", "StellarState",
+                "StellarSystem", logging,
                 protobuf,
             ]
         ),

@@ -22,6 +22,7 @@ let package = Package(
                 .product(name: "StellarCompose", package: "stellar"),
                 .product(name: "StellarCore", package: "stellar"),
                 .product(name: "StellarDaemon", package: "stellar"),
+                .product(name: "StellarGateway", package: "stellar"),
                 .product(name: "StellarGossip", package: "stellar"),
                 .product(name: "StellarLogs", package: "stellar"),
                 .product(name: "StellarNet", package: "stellar"),

@@ -9,7 +9,7 @@ help_if_requested "$@"
 cd "$(dirname "$0")"
 seconds=${1:-60}
 shift || true
-[ $# -gt 0 ] || set -- access appfile apprecords archive cni compose cron deframer dns files headers host http2 interpolation keyring log lzw netlink packet protobuf proxy registry request response scenario secrets spec store stream tables text timeout \
+[ $# -gt 0 ] || set -- access appfile apprecords archive cni compose cron deframer dns files gateway headers host http2 interpolation keyring log lzw netlink packet protobuf proxy registry request response scenario secrets spec store stream tables text timeout \
     timezone tls values volumes yaml
 
 # gold cannot link the coverage tables of the sanitizer; lld can.

@@ -25,7 +25,7 @@ dpkg --compare-versions "$glibc" le 2.35 || { echo "package: the binaries need g
 licences() {
     local file
     cat LICENSE
-    printf '\nThe binaries include the Swift runtime and the packages below. On Debian, the Apache License 2.0 is in\n'
+    printf '\nThe binaries include the Swift runtime and code from some of the packages below. On Debian, the Apache License 2.0 is in\n'
     printf '/usr/share/common-licenses/Apache-2.0.\n\nSwift: Apache License 2.0 with Runtime Library Exception\n'
     for file in "$(ls -d .build-release/checkouts .build/checkouts 2> /dev/null | head -n 1)"/*/LICENSE*; do
         printf '\n%s: ' "$(basename "$(dirname "$file")")"

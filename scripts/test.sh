@@ -114,6 +114,7 @@ begin 10 "download of the newest Caddy, containerd and CNI plugins" scripts/newe
 download=("$id" "$log" "$limit" "$what")
 # No later stage can run without the build.
 stage 45 "build" swift build "${lean_build[@]}" --build-tests || { wait; summary; exit 1; }
+stage 5 "download of axe-core" scripts/fetch-axe.sh || true
 stage 5 "no full Foundation" \
     scripts/check-foundation.sh .build/debug/stellar .build/debug/sctl .build/debug/stellar-log || true
 begin 15 "the package" scripts/test-package.sh || true

@@ -127,6 +127,21 @@ extension Requirement {
         finds(["chromium", "certutil"])
     }
 
+    /// Chromium's WebDriver server, and the accessibility checker axe-core.
+    package static let webDriver = Requirement(
+        "webdriver",
+        remedy: "apt-get install chromium-driver, and run scripts/fetch-axe.sh"
+    ) {
+        finds(["chromedriver", "curl"]) && access(axePath, R_OK) == 0
+    }
+
+    package static let axePath = "\(#filePath.dropLast("Sources/StellarTestKit/Requirements.swift".count)).build/axe.js"
+
+    /// Prometheus, with its tool that checks metrics and rules.
+    package static let prometheus = Requirement("prometheus", remedy: "apt-get install prometheus") {
+        finds(["prometheus", "promtool", "curl", "python3"])
+    }
+
     /// A C library with another resolver than glibc's, as in images of Alpine.
     package static let musl = Requirement("musl", remedy: "apt-get install musl-tools") { finds(["musl-gcc"]) }
 

@@ -22,4 +22,6 @@
     check(Tables.routes)
     check(Tables.dnsRecords)
     check(Tables.credentials)
+    check(Tables.bearerTokens)
+    check(Tables.sentAlerts)
 }

@@ -273,6 +273,29 @@ extension StellarClient {
         }
     }
 
+    /// The methods of `stellar.services.dashboard.v1.Dashboard`.
+    public var dashboard: Dashboard { .init(client: self) }
+
+    /// A client of `stellar.services.dashboard.v1.Dashboard`.
+    public struct Dashboard: Sendable {
+        let client: StellarClient
+
+        /// Creates a one-time code that logs a browser in with the caller's name and role.
+        public func createLink(_ request: DashboardCreateLinkRequest) async throws -> DashboardLink {
+            try await client.call(StellarMethods.Dashboard.createLink, request)
+        }
+
+        /// Connects to the called node's HTTP gateway. Only the data of the messages is used.
+        public func tunnel<Result: Sendable>(_ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result) async throws -> Result {
+            try await client.withCall(StellarMethods.Dashboard.tunnel, body)
+        }
+
+        /// Serves the dashboard through the proxy of every node, or stops doing so.
+        public func publish(_ request: DashboardPublishRequest) async throws -> DashboardPublishResponse {
+            try await client.call(StellarMethods.Dashboard.publish, request)
+        }
+    }
+
     /// The methods of `stellar.services.datastore.v1.Datastore`.
     public var datastore: Datastore { .init(client: self) }
 
@@ -455,6 +478,49 @@ extension StellarClient {
         /// Streams the output of one run. The last response has the run's state.
         public func logs(_ request: JobsLogsRequest, _ body: (JobsLogsResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Jobs.logs, request, body)
+        }
+    }
+
+    /// The methods of `stellar.services.monitor.v1.Monitor`.
+    public var monitor: Monitor { .init(client: self) }
+
+    /// A client of `stellar.services.monitor.v1.Monitor`.
+    public struct Monitor: Sendable {
+        let client: StellarClient
+
+        /// Returns one node's metrics in the Prometheus text format.
+        public func metrics(_ request: MonitorMetricsRequest) async throws -> MonitorMetricsResponse {
+            try await client.call(StellarMethods.Monitor.metrics, request)
+        }
+
+        /// Returns an app's recent resource use and requests, summed over the reachable nodes.
+        public func history(_ request: MonitorHistoryRequest) async throws -> MonitorHistoryResponse {
+            try await client.call(StellarMethods.Monitor.history, request)
+        }
+
+        /// Lists what would stop or be lost if a node failed.
+        public func risks(_ request: Google_Protobuf_Empty = .init()) async throws -> MonitorRisksResponse {
+            try await client.call(StellarMethods.Monitor.risks, request)
+        }
+
+        /// Lists the current alerts, and the receivers that alerts are sent to.
+        public func alerts(_ request: Google_Protobuf_Empty = .init()) async throws -> MonitorAlertsResponse {
+            try await client.call(StellarMethods.Monitor.alerts, request)
+        }
+
+        /// Adds a receiver. Adding the same URL again changes only its format.
+        public func addReceiver(_ request: MonitorAddReceiverRequest) async throws -> MonitorReceiver {
+            try await client.call(StellarMethods.Monitor.addReceiver, request)
+        }
+
+        /// Deletes a receiver.
+        public func deleteReceiver(_ request: MonitorReceiverRequest) async throws {
+            try await client.send(StellarMethods.Monitor.deleteReceiver, request)
+        }
+
+        /// Sends a test notification from the called node. Fails if the receiver does not accept it.
+        public func testReceiver(_ request: MonitorReceiverRequest) async throws {
+            try await client.send(StellarMethods.Monitor.testReceiver, request)
         }
     }
 
@@ -803,6 +869,11 @@ extension StellarClient {
         /// What the called node's replicas use.
         package func usage(_ request: Google_Protobuf_Empty = .init()) async throws -> ReplicaUsageResponse {
             try await client.call(StellarMethods.PeerNode.usage, request)
+        }
+
+        /// An app's recent resource use and requests on the called node.
+        package func history(_ request: MonitorHistoryRequest) async throws -> MonitorHistoryResponse {
+            try await client.call(StellarMethods.PeerNode.history, request)
         }
 
         /// The bytes that the called node's volumes have on its disk.

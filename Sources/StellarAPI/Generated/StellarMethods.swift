@@ -71,6 +71,15 @@ public enum StellarMethods {
         public static let schedule = RPCMethod(serviceName, "Schedule")
     }
 
+    /// `stellar.services.dashboard.v1.Dashboard`.
+    public enum Dashboard {
+        public static let packageName = "stellar.services.dashboard.v1"
+        public static let serviceName = "stellar.services.dashboard.v1.Dashboard"
+        public static let createLink = RPCMethod(serviceName, "CreateLink")
+        public static let tunnel = RPCMethod(serviceName, "Tunnel")
+        public static let publish = RPCMethod(serviceName, "Publish")
+    }
+
     /// `stellar.services.datastore.v1.Datastore`.
     public enum Datastore {
         public static let packageName = "stellar.services.datastore.v1"
@@ -128,6 +137,19 @@ public enum StellarMethods {
         public static let list = RPCMethod(serviceName, "List")
         public static let start = RPCMethod(serviceName, "Start")
         public static let logs = RPCMethod(serviceName, "Logs")
+    }
+
+    /// `stellar.services.monitor.v1.Monitor`.
+    public enum Monitor {
+        public static let packageName = "stellar.services.monitor.v1"
+        public static let serviceName = "stellar.services.monitor.v1.Monitor"
+        public static let metrics = RPCMethod(serviceName, "Metrics")
+        public static let history = RPCMethod(serviceName, "History")
+        public static let risks = RPCMethod(serviceName, "Risks")
+        public static let alerts = RPCMethod(serviceName, "Alerts")
+        public static let addReceiver = RPCMethod(serviceName, "AddReceiver")
+        public static let deleteReceiver = RPCMethod(serviceName, "DeleteReceiver")
+        public static let testReceiver = RPCMethod(serviceName, "TestReceiver")
     }
 
     /// `stellar.services.nameserver.v1.Nameserver`.
@@ -224,6 +246,7 @@ public enum StellarMethods {
         package static let secure = RPCMethod(serviceName, "Secure")
         package static let switchToSecured = RPCMethod(serviceName, "SwitchToSecured")
         package static let usage = RPCMethod(serviceName, "Usage")
+        package static let history = RPCMethod(serviceName, "History")
         package static let volumeSizes = RPCMethod(serviceName, "VolumeSizes")
         package static let deliver = RPCMethod(serviceName, "Deliver")
     }

@@ -475,6 +475,9 @@ public nonisolated struct AccessGrantRequest: Sendable {
   /// Limits deploy or view to the apps with these names, in which * is any text; none is all.
   public var apps: [String] = []
 
+  /// Only for Grant: returns a bearer token for the HTTP gateway instead of a certificate.
+  public var bearer: Bool = false
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -482,38 +485,59 @@ public nonisolated struct AccessGrantRequest: Sendable {
   fileprivate var _lifetime: SwiftProtobuf.Google_Protobuf_Duration? = nil
 }
 
-public nonisolated struct AccessGrantResponse: Sendable {
+public nonisolated struct AccessGrantResponse: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
   public var credential: AccessCredential {
-    get {_credential ?? AccessCredential()}
-    set {_credential = newValue}
+    get {_storage._credential ?? AccessCredential()}
+    set {_uniqueStorage()._credential = newValue}
   }
   /// Returns true if `credential` has been explicitly set.
-  public var hasCredential: Bool {self._credential != nil}
+  public var hasCredential: Bool {_storage._credential != nil}
   /// Clears the value of `credential`. Subsequent reads from it will return its default value.
-  public mutating func clearCredential() {self._credential = nil}
+  public mutating func clearCredential() {_uniqueStorage()._credential = nil}
 
   /// PEM: the certificate, its key, and the certificate of the cluster's authority.
-  public var certificate: String = String()
+  public var certificate: String {
+    get {_storage._certificate}
+    set {_uniqueStorage()._certificate = newValue}
+  }
 
-  public var key: String = String()
+  public var key: String {
+    get {_storage._key}
+    set {_uniqueStorage()._key = newValue}
+  }
 
-  public var authorityCertificate: String = String()
+  public var authorityCertificate: String {
+    get {_storage._authorityCertificate}
+    set {_uniqueStorage()._authorityCertificate = newValue}
+  }
 
   /// host:port of the APIs of the nodes.
-  public var addresses: [String] = []
+  public var addresses: [String] {
+    get {_storage._addresses}
+    set {_uniqueStorage()._addresses = newValue}
+  }
 
   /// The cluster's id.
-  public var cluster: String = String()
+  public var cluster: String {
+    get {_storage._cluster}
+    set {_uniqueStorage()._cluster = newValue}
+  }
+
+  /// Set instead of certificate and key if the request had bearer.
+  public var bearerToken: String {
+    get {_storage._bearerToken}
+    set {_uniqueStorage()._bearerToken = newValue}
+  }
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
 
-  fileprivate var _credential: AccessCredential? = nil
+  fileprivate var _storage = _StorageClass.defaultInstance
 }
 
 public nonisolated struct AccessCredentialsResponse: Sendable {
@@ -1312,7 +1336,7 @@ nonisolated extension AccessCredential: SwiftProtobuf.Message, SwiftProtobuf._Me
 
 nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".GrantRequest"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}lifetime\0\u{1}apps\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{1}role\0\u{1}lifetime\0\u{1}apps\0\u{1}bearer\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1324,6 +1348,7 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
       case 2: try { try decoder.decodeSingularStringField(value: &self.role) }()
       case 3: try { try decoder.decodeSingularMessageField(value: &self._lifetime) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.apps) }()
+      case 5: try { try decoder.decodeSingularBoolField(value: &self.bearer) }()
       default: break
       }
     }
@@ -1346,6 +1371,9 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if !self.apps.isEmpty {
       try visitor.visitRepeatedStringField(value: self.apps, fieldNumber: 4)
     }
+    if self.bearer != false {
+      try visitor.visitSingularBoolField(value: self.bearer, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1354,6 +1382,7 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.role != rhs.role {return false}
     if lhs._lifetime != rhs._lifetime {return false}
     if lhs.apps != rhs.apps {return false}
+    if lhs.bearer != rhs.bearer {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -1361,58 +1390,111 @@ nonisolated extension AccessGrantRequest: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension AccessGrantResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".GrantResponse"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}credential\0\u{1}certificate\0\u{1}key\0\u{3}authority_certificate\0\u{1}addresses\0\u{1}cluster\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}credential\0\u{1}certificate\0\u{1}key\0\u{3}authority_certificate\0\u{1}addresses\0\u{1}cluster\0\u{3}bearer_token\0")
+
+  fileprivate class _StorageClass {
+    var _credential: AccessCredential? = nil
+    var _certificate: String = String()
+    var _key: String = String()
+    var _authorityCertificate: String = String()
+    var _addresses: [String] = []
+    var _cluster: String = String()
+    var _bearerToken: String = String()
+
+      // This property is used as the initial default value for new instances of the type.
+      // The type itself is protecting the reference to its storage via CoW semantics.
+      // This will force a copy to be made of this reference when the first mutation occurs;
+      // hence, it is safe to mark this as `nonisolated(unsafe)`.
+      static nonisolated(unsafe) let defaultInstance = _StorageClass()
+
+    private init() {}
+
+    init(copying source: _StorageClass) {
+      _credential = source._credential
+      _certificate = source._certificate
+      _key = source._key
+      _authorityCertificate = source._authorityCertificate
+      _addresses = source._addresses
+      _cluster = source._cluster
+      _bearerToken = source._bearerToken
+    }
+  }
+
+  fileprivate mutating func _uniqueStorage() -> _StorageClass {
+    if !isKnownUniquelyReferenced(&_storage) {
+      _storage = _StorageClass(copying: _storage)
+    }
+    return _storage
+  }
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
-    while let fieldNumber = try decoder.nextFieldNumber() {
-      // The use of inline closures is to circumvent an issue where the compiler
-      // allocates stack space for every case branch when no optimizations are
-      // enabled. https://github.com/apple/swift-protobuf/issues/1034
-      switch fieldNumber {
-      case 1: try { try decoder.decodeSingularMessageField(value: &self._credential) }()
-      case 2: try { try decoder.decodeSingularStringField(value: &self.certificate) }()
-      case 3: try { try decoder.decodeSingularStringField(value: &self.key) }()
-      case 4: try { try decoder.decodeSingularStringField(value: &self.authorityCertificate) }()
-      case 5: try { try decoder.decodeRepeatedStringField(value: &self.addresses) }()
-      case 6: try { try decoder.decodeSingularStringField(value: &self.cluster) }()
-      default: break
+    _ = _uniqueStorage()
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      while let fieldNumber = try decoder.nextFieldNumber() {
+        // The use of inline closures is to circumvent an issue where the compiler
+        // allocates stack space for every case branch when no optimizations are
+        // enabled. https://github.com/apple/swift-protobuf/issues/1034
+        switch fieldNumber {
+        case 1: try { try decoder.decodeSingularMessageField(value: &_storage._credential) }()
+        case 2: try { try decoder.decodeSingularStringField(value: &_storage._certificate) }()
+        case 3: try { try decoder.decodeSingularStringField(value: &_storage._key) }()
+        case 4: try { try decoder.decodeSingularStringField(value: &_storage._authorityCertificate) }()
+        case 5: try { try decoder.decodeRepeatedStringField(value: &_storage._addresses) }()
+        case 6: try { try decoder.decodeSingularStringField(value: &_storage._cluster) }()
+        case 7: try { try decoder.decodeSingularStringField(value: &_storage._bearerToken) }()
+        default: break
+        }
       }
     }
   }
 
   public func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
-    // The use of inline closures is to circumvent an issue where the compiler
-    // allocates stack space for every if/case branch local when no optimizations
-    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
-    // https://github.com/apple/swift-protobuf/issues/1182
-    try { if let v = self._credential {
-      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
-    } }()
-    if !self.certificate.isEmpty {
-      try visitor.visitSingularStringField(value: self.certificate, fieldNumber: 2)
-    }
-    if !self.key.isEmpty {
-      try visitor.visitSingularStringField(value: self.key, fieldNumber: 3)
-    }
-    if !self.authorityCertificate.isEmpty {
-      try visitor.visitSingularStringField(value: self.authorityCertificate, fieldNumber: 4)
-    }
-    if !self.addresses.isEmpty {
-      try visitor.visitRepeatedStringField(value: self.addresses, fieldNumber: 5)
-    }
-    if !self.cluster.isEmpty {
-      try visitor.visitSingularStringField(value: self.cluster, fieldNumber: 6)
+    try withExtendedLifetime(_storage) { (_storage: _StorageClass) in
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every if/case branch local when no optimizations
+      // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+      // https://github.com/apple/swift-protobuf/issues/1182
+      try { if let v = _storage._credential {
+        try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+      } }()
+      if !_storage._certificate.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._certificate, fieldNumber: 2)
+      }
+      if !_storage._key.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._key, fieldNumber: 3)
+      }
+      if !_storage._authorityCertificate.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._authorityCertificate, fieldNumber: 4)
+      }
+      if !_storage._addresses.isEmpty {
+        try visitor.visitRepeatedStringField(value: _storage._addresses, fieldNumber: 5)
+      }
+      if !_storage._cluster.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._cluster, fieldNumber: 6)
+      }
+      if !_storage._bearerToken.isEmpty {
+        try visitor.visitSingularStringField(value: _storage._bearerToken, fieldNumber: 7)
+      }
     }
     try unknownFields.traverse(visitor: &visitor)
   }
 
   public static func ==(lhs: AccessGrantResponse, rhs: AccessGrantResponse) -> Bool {
-    if lhs._credential != rhs._credential {return false}
-    if lhs.certificate != rhs.certificate {return false}
-    if lhs.key != rhs.key {return false}
-    if lhs.authorityCertificate != rhs.authorityCertificate {return false}
-    if lhs.addresses != rhs.addresses {return false}
-    if lhs.cluster != rhs.cluster {return false}
+    if lhs._storage !== rhs._storage {
+      let storagesAreEqual: Bool = withExtendedLifetime((lhs._storage, rhs._storage)) { (_args: (_StorageClass, _StorageClass)) in
+        let _storage = _args.0
+        let rhs_storage = _args.1
+        if _storage._credential != rhs_storage._credential {return false}
+        if _storage._certificate != rhs_storage._certificate {return false}
+        if _storage._key != rhs_storage._key {return false}
+        if _storage._authorityCertificate != rhs_storage._authorityCertificate {return false}
+        if _storage._addresses != rhs_storage._addresses {return false}
+        if _storage._cluster != rhs_storage._cluster {return false}
+        if _storage._bearerToken != rhs_storage._bearerToken {return false}
+        return true
+      }
+      if !storagesAreEqual {return false}
+    }
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

@@ -366,6 +366,9 @@ public nonisolated struct ApplicationVersion: Sendable {
   /// Counts the app's entries from 1. Deploys on both sides of a network partition can have the same number.
   public var number: UInt32 = 0
 
+  /// The settings that differ from the version that it replaced, if that is still in the history. Secret values are masked.
+  public var diff: [ApplicationFieldChange] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -1190,7 +1193,7 @@ nonisolated extension ApplicationHistoryResponse: SwiftProtobuf.Message, SwiftPr
 
 nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".Version"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}id\0\u{3}created_at\0\u{1}node\0\u{1}command\0\u{1}changes\0\u{1}current\0\u{1}failure\0\u{1}number\0\u{1}diff\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -1206,6 +1209,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
       case 6: try { try decoder.decodeSingularBoolField(value: &self.current) }()
       case 7: try { try decoder.decodeSingularStringField(value: &self.failure) }()
       case 8: try { try decoder.decodeSingularUInt32Field(value: &self.number) }()
+      case 9: try { try decoder.decodeRepeatedMessageField(value: &self.diff) }()
       default: break
       }
     }
@@ -1240,6 +1244,9 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if self.number != 0 {
       try visitor.visitSingularUInt32Field(value: self.number, fieldNumber: 8)
     }
+    if !self.diff.isEmpty {
+      try visitor.visitRepeatedMessageField(value: self.diff, fieldNumber: 9)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -1252,6 +1259,7 @@ nonisolated extension ApplicationVersion: SwiftProtobuf.Message, SwiftProtobuf._
     if lhs.current != rhs.current {return false}
     if lhs.failure != rhs.failure {return false}
     if lhs.number != rhs.number {return false}
+    if lhs.diff != rhs.diff {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

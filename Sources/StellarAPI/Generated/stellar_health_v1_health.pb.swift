@@ -84,6 +84,17 @@ public nonisolated struct HealthNodeHealth: Sendable {
   /// Hosts that asked this node to join the cluster, and wait for approval.
   public var waiting: [HealthWaitingHost] = []
 
+  /// The daemon's version and commit.
+  public var version: String = String()
+
+  /// Bytes of the file system that has the data directory.
+  public var diskTotal: UInt64 = 0
+
+  public var diskFree: UInt64 = 0
+
+  /// The peers that did not answer this node's last direct ping in time. Other nodes may still reach them.
+  public var indirectPeers: [String] = []
+
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public init() {}
@@ -198,7 +209,7 @@ nonisolated extension HealthInfoResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   public static let protoMessageName: String = _protobuf_package + ".NodeHealth"
-  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}os_name\0\u{3}os_version\0\u{3}started_at\0\u{1}cpus\0\u{3}memory_total\0\u{3}memory_free\0\u{3}memory_used\0\u{1}peers\0\u{2}\\\u{1}problems\0\u{1}warnings\0\u{1}waiting\0")
+  public static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{3}os_name\0\u{3}os_version\0\u{3}started_at\0\u{1}cpus\0\u{3}memory_total\0\u{3}memory_free\0\u{3}memory_used\0\u{1}peers\0\u{2}\\\u{1}problems\0\u{1}warnings\0\u{1}waiting\0\u{1}version\0\u{3}disk_total\0\u{3}disk_free\0\u{3}indirect_peers\0")
 
   public mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -217,6 +228,10 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
       case 100: try { try decoder.decodeRepeatedStringField(value: &self.problems) }()
       case 101: try { try decoder.decodeRepeatedStringField(value: &self.warnings) }()
       case 102: try { try decoder.decodeRepeatedMessageField(value: &self.waiting) }()
+      case 103: try { try decoder.decodeSingularStringField(value: &self.version) }()
+      case 104: try { try decoder.decodeSingularUInt64Field(value: &self.diskTotal) }()
+      case 105: try { try decoder.decodeSingularUInt64Field(value: &self.diskFree) }()
+      case 106: try { try decoder.decodeRepeatedStringField(value: &self.indirectPeers) }()
       default: break
       }
     }
@@ -260,6 +275,18 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
     if !self.waiting.isEmpty {
       try visitor.visitRepeatedMessageField(value: self.waiting, fieldNumber: 102)
     }
+    if !self.version.isEmpty {
+      try visitor.visitSingularStringField(value: self.version, fieldNumber: 103)
+    }
+    if self.diskTotal != 0 {
+      try visitor.visitSingularUInt64Field(value: self.diskTotal, fieldNumber: 104)
+    }
+    if self.diskFree != 0 {
+      try visitor.visitSingularUInt64Field(value: self.diskFree, fieldNumber: 105)
+    }
+    if !self.indirectPeers.isEmpty {
+      try visitor.visitRepeatedStringField(value: self.indirectPeers, fieldNumber: 106)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -275,6 +302,10 @@ nonisolated extension HealthNodeHealth: SwiftProtobuf.Message, SwiftProtobuf._Me
     if lhs.problems != rhs.problems {return false}
     if lhs.warnings != rhs.warnings {return false}
     if lhs.waiting != rhs.waiting {return false}
+    if lhs.version != rhs.version {return false}
+    if lhs.diskTotal != rhs.diskTotal {return false}
+    if lhs.diskFree != rhs.diskFree {return false}
+    if lhs.indirectPeers != rhs.indirectPeers {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

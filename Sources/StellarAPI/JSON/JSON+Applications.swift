@@ -45,7 +45,7 @@ extension ApplicationVersion: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
             "id": id, "number": number, "created_at": createdAt, "node": node, "command": command,
-            "changes": changes, "current": current, "failure": failure,
+            "changes": changes, "current": current, "failure": failure, "diff": diff.isEmpty ? nil : diff,
         ]
     }
 }

@@ -21,7 +21,10 @@ extension HealthNodeHealth: JSONMessage {
         [
             "os_name": osName, "os_version": osVersion, "started_at": hasStartedAt ? startedAt : nil, "cpus": cpus,
             "memory_total": memoryTotal, "memory_free": memoryFree, "memory_used": memoryUsed,
-            "problems": problems, "warnings": warnings, "waiting": waiting,
+            "problems": problems, "warnings": warnings, "waiting": waiting, "version": version,
+            "disk_total": diskTotal.unlessZero, "disk_free": diskTotal == 0 ? nil : diskFree,
+            "peers": peers.isEmpty ? nil : peers.map(\.id),
+            "indirect_peers": indirectPeers.isEmpty ? nil : indirectPeers,
         ]
     }
 }

@@ -54,6 +54,15 @@ extension FixedWidthInteger {
     package var unlessZero: Self? { self == 0 ? nil : self }
 }
 
+/// Rounded to six decimal places.
+extension Double: JSONValue {
+    package var json: JSONNode.Value {
+        let rounded = (self * 1e6).rounded() / 1e6
+        return rounded.isFinite ? .number("\(rounded)") : .null
+    }
+    package var isAbsent: Bool { false }
+}
+
 extension Int32: JSONValue {}
 extension Int64: JSONValue {}
 extension UInt32: JSONValue {}

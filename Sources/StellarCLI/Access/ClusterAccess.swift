@@ -9,7 +9,7 @@ struct ClusterAccessGroup: AsyncParsableCommand {
         commandName: "access",
         abstract: "Who may use the cluster from elsewhere.",
         discussion: "Root on a node may do everything there, and needs none of this.",
-        subcommands: [ClusterAccessGrant.self, ClusterAccessList.self, ClusterAccessRevoke.self]
+        subcommands: [ClusterAccessGrant.self, ClusterAccessList.self, ClusterAccessRevoke.self, ClusterAccessCA.self]
     )
 }
 
@@ -38,6 +38,8 @@ struct ClusterAccessGrant: Verb {
     var apps: [String] = []
     @Option(help: ArgumentHelp("How long it is valid (default: 365d).", valueName: "duration")) var ttl: String?
 
+    @Flag(help: "Print a bearer token for the HTTP API and Prometheus, instead of a login file.") var token = false
+
     func validate() throws { _ = try lifetime(ttl) }
 
     func run() async throws {
@@ -46,12 +48,20 @@ struct ClusterAccessGrant: Verb {
             try await client.access.grant(
                 .with {
                     ($0.name, $0.role, $0.apps) = (name, role.rawValue, apps)
+                    $0.bearer = token
                     if let lifetime { $0.lifetime = .init(clamping: lifetime) }
                 }
             )
         }
-        console.writeOut(LoginFile.text(response))
         let scope = apps.isEmpty ? "in the cluster" : "for the apps \(apps.joined(separator: ", "))"
+        if token {
+            guard !response.bearerToken.isEmpty else {
+                throw Failure("this node is too old to issue tokens; run: sctl cluster upgrade")
+            }
+            console.print(response.bearerToken)
+            return console.note("Anyone with this token has the role \(role.rawValue) \(scope). Keep it secret.")
+        }
+        console.writeOut(LoginFile.text(response))
         console.note(
             "Anyone with this file has the role \(role.rawValue) \(scope). Keep it secret. To use it: sctl login FILE"
         )
@@ -61,7 +71,7 @@ struct ClusterAccessGrant: Verb {
 struct ClusterAccessList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the nodes, people and programs that have a certificate of the cluster.",
+        abstract: "List the nodes, users and programs that have a certificate or token.",
         usage: "sctl [global options] cluster access list"
     )
 
@@ -92,7 +102,7 @@ struct ClusterAccessList: Verb {
 struct ClusterAccessRevoke: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "revoke",
-        abstract: "Make all nodes refuse the login files of a person or a program.",
+        abstract: "Revoke the login files, tokens and dashboard sessions of a user or program.",
         usage: "sctl [global options] cluster access revoke <name>"
     )
 
@@ -102,5 +112,19 @@ struct ClusterAccessRevoke: Verb {
     func run() async throws {
         try await withClient { try await $0.access.revoke(name) }
         report(name, "revoked", "\(name) has no access any more")
+    }
+}
+
+struct ClusterAccessCA: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "ca",
+        abstract: "Print the cluster's CA certificate, with which clients verify the HTTP API.",
+        usage: "sctl [global options] cluster access ca > ca.pem"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        console.write(Array(try await withClient { try await $0.access.authority().certificate }.utf8))
     }
 }

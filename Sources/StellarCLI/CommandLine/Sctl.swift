@@ -37,6 +37,7 @@ struct Sctl: AsyncParsableCommand {
                     Forward.self,
                 ]
             ),
+            CommandGroup(name: "Monitoring", subcommands: [Dashboard.self, AlertsGroup.self, Metrics.self]),
             CommandGroup(
                 name: "Storage and network",
                 subcommands: [

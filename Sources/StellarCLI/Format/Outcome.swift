@@ -1,13 +1,5 @@
 import StellarAPI
 
-/// The JSON result of a command that changed one object, such as `{"name": "shop", "action": "deleted"}`.
-struct Outcome: JSONMessage {
-    var name: String
-    var action: String
-
-    var members: KeyValuePairs<String, any JSONValue> { ["name": name, "action": action] }
-}
-
 extension Verb {
     /// Prints the result of a command that changed one object.
     ///

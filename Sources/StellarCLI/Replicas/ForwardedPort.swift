@@ -29,13 +29,14 @@ struct ForwardedPort: Sendable {
     static func open(_ ports: [ForwardedPort]) async throws -> OpenPorts {
         var open: [OpenPorts.Port] = []
         for port in ports {
-            let (listener, connections) = try await port.listen()
+            let (listener, connections) = try await listen(on: port.local)
             open.append(.init(remote: port.remote, listener: listener, connections: connections))
         }
         return OpenPorts(ports: open)
     }
 
-    private func listen() async throws -> (any Channel, AsyncStream<ForwardedConnection>) {
+    /// Listens on a port of 127.0.0.1, or on any free one if `local` is 0.
+    static func listen(on local: UInt16) async throws -> (any Channel, AsyncStream<ForwardedConnection>) {
         let (connections, continuation) = AsyncStream.makeStream(of: ForwardedConnection.self)
         do {
             let listener = try await ServerBootstrap(group: .singletonMultiThreadedEventLoopGroup)
@@ -51,7 +52,7 @@ struct ForwardedPort: Sendable {
                 .bind(host: "127.0.0.1", port: Int(local)).get()
             return (listener, connections)
         } catch let error as IOError where error.errnoCode == EADDRINUSE {
-            throw Failure("port \(local) of this machine is taken; choose another one: 0:PORT takes any that is free")
+            throw Failure("port \(local) of this machine is taken; choose another one, or 0 for any free port")
         }
     }
 }
@@ -98,31 +99,34 @@ struct OpenPorts: Sendable {
 }
 
 /// A connection accepted on a forwarded local port.
-fileprivate struct ForwardedConnection: Sendable {
+struct ForwardedConnection: Sendable {
     var channel: any Channel
     var reader: ByteReader
 
-    func run(_ client: StellarClient, _ start: ReplicaForwardStart, _ console: Console) async {
+    fileprivate func run(_ client: StellarClient, _ start: ReplicaForwardStart, _ console: Console) async {
         do {
-            try await client.replicas.forward(start) { call in
-                try await withThrowingTaskGroup(of: Void.self) { group in
-                    group.addTask {
-                        while let bytes = try await reader.next(from: channel) {
-                            try await call.send(.with { $0.data = .init(bytes.readableBytesView) })
-                        }
-                        call.finishSending()
-                    }
-                    for try await response in call.responses {
-                        guard case .data(let data) = response.content else { continue }
-                        try await channel.writeAndFlush(ByteBuffer(bytes: data))
-                    }
-                    group.cancelAll()
-                }
-            }
+            try await client.replicas.forward(start) { try await relay(through: $0) }
         } catch {
             let reason = (error as? RPCError)?.message ?? "\(error)"
             console.note("a connection ended: \(reason.singleLine)")
         }
         channel.close(promise: nil)
+    }
+
+    /// Copies data in both directions until the call ends.
+    func relay(through call: RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws {
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask {
+                while let bytes = try await reader.next(from: channel) {
+                    try await call.send(.with { $0.data = .init(bytes.readableBytesView) })
+                }
+                call.finishSending()
+            }
+            for try await response in call.responses {
+                guard case .data(let data) = response.content else { continue }
+                try await channel.writeAndFlush(ByteBuffer(bytes: data))
+            }
+            group.cancelAll()
+        }
     }
 }

@@ -108,14 +108,10 @@ struct LogPrinter {
     }
 
     private func json(_ record: ReplicaLogRecord, _ line: [UInt8]) -> String {
-        var members = ObjectBuilder()
-        if record.hasTime { members.add("time", .string(record.time.text)) }
-        members.add("replica", .string(record.replica))
-        members.add("node", .string(record.node))
-        members.add("stream", .string(record.error ? "stderr" : "stdout"))
-        if record.hasRun { members.add("run", .string(record.run.text)) }
-        members.add("text", .string(String(decoding: line, as: UTF8.self)))
-        return members.node.text(indented: false)
+        var whole = record
+        whole.text = .init(line)
+        whole.partial = false
+        return JSONNode(whole.json).text(indented: false)
     }
 }
 

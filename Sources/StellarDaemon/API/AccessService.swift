@@ -72,7 +72,8 @@ struct AccessService: Sendable {
             },
             .unary(StellarMethods.Access.credentials) { (_: Google_Protobuf_Empty, _) in
                 let parts = try secured()
-                return AccessCredentialsResponse.with { $0.credentials = parts.records.allCredentials() }
+                let all = parts.records.allCredentials() + parts.credentials.bearerTokens.credentials
+                return AccessCredentialsResponse.with { $0.credentials = all }
             },
             .unary(StellarMethods.Access.revoke) { (request: AccessRevokeRequest, _) in
                 try await secured().credentials.revoke(request.name)
@@ -90,6 +91,7 @@ struct AccessService: Sendable {
             },
             .unary(StellarMethods.Access.changeAuthority) { (_: Google_Protobuf_Empty, _) in
                 try await secured().rotation.run()
+                try await secured().credentials.bearerTokens.revoke { _ in true }
                 // Gossip carries writes of the store, too.
                 try await secured().gossipKeys.change()
                 // Last, because the proxy's CA is stored under the gossip key.

@@ -36,6 +36,8 @@ extension JobsLogsRequest: AppRequest { var names: [String] { [name] } }
 extension SecretsDeleteRequest: AppRequest { var names: [String] { [String(name.prefix { $0 != "." })] } }
 extension SecretsSetRequest: AppRequest { var names: [String] { [String(name.prefix { $0 != "." })] } }
 extension ProxyLogsRequest: AppRequest { var names: [String] { app.isEmpty ? [] : [app] } }
+extension MonitorHistoryRequest: AppRequest { var names: [String] { [app] } }
+extension MonitorMetricsRequest: AppRequest { var names: [String] { [] } }
 extension EventsSubscribeRequest: AppRequest { var names: [String] { [] } }
 
 extension ApplicationPlanRequest: AppRequest {

@@ -138,9 +138,9 @@ struct ApplicationService: Sendable {
                 response.lines = try await view.why(request.name)
                 return response
             },
-            .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, _) in
+            .unary(StellarMethods.Application.history) { (request: ApplicationHistoryRequest, caller) in
                 var response = ApplicationHistoryResponse()
-                response.versions = try view.history(of: request.name)
+                response.versions = permissions.shown(try view.history(of: request.name), to: caller)
                 return response
             },
             .unary(StellarMethods.Application.rebalance) { (request: ApplicationRebalanceRequest, _) in

@@ -2,6 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarRPC
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 /// `stellar.services.health.v1.Health`: this node.
@@ -11,9 +12,13 @@ struct HealthService: Sendable {
     /// What does not work on this node at the moment, each in one line.
     var problems: @Sendable () async -> [String]
     /// What works, and is likely not meant, each in one line.
-    var warnings: [String] = []
+    var warnings: @Sendable () async -> [String] = { [] }
     /// nil in an open cluster.
     var admissions: Admissions?
+    /// The directory whose file system's size is reported.
+    var dataDirectory = "/"
+    /// The source of ``HealthNodeHealth/indirectPeers``.
+    var gossip: NodeGossip?
     /// The other live nodes that this one sees.
     var peers: @Sendable () async -> [NodeView]
 
@@ -45,17 +50,21 @@ struct HealthService: Sendable {
         health.memoryTotal = host.memoryTotal
         health.memoryFree = host.memoryFree
         health.memoryUsed = host.memoryUsed
+        health.version = StellarVersion.description
+        if let disk = DiskSpace(at: dataDirectory) {
+            health.diskTotal = disk.totalBytes
+            health.diskFree = disk.freeBytes
+        }
         health.waiting = (admissions?.waitingHosts() ?? []).map { host in
             .with { ($0.name, $0.address) = (host.name, host.address) }
         }
-        var allWarnings: [String] { warnings + [admissions?.windowWarning].compactMap(\.self) }
-        switch detail {
-        case .host: break
-        case .problems: (health.problems, health.warnings) = (await problems(), allWarnings)
-        case .all, .UNRECOGNIZED:
-            (health.problems, health.warnings) = (await problems(), allWarnings)
-            health.peers = await peers().map(HealthPeer.init)
-        }
+        guard detail != .host else { return health }
+        health.problems = await problems()
+        health.warnings = await warnings() + [admissions?.windowWarning].compactMap(\.self)
+        guard detail != .problems else { return health }
+        health.peers = await peers().map(HealthPeer.init)
+        let unanswered = await gossip?.unansweredPings() ?? []
+        health.indirectPeers = health.peers.map(\.id).filter(unanswered.contains)
         return health
     }
 }

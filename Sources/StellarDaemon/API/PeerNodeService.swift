@@ -22,6 +22,7 @@ struct PeerNodeService: Sendable {
     var lease: @Sendable ([LeaseClaim], String, MonotonicTime) async -> [ContainerID: String]
 
     var meter: ReplicaMeter?
+    var history: NodeMeter?
     var volumes: VolumeOperations?
     var bus = MessageBus()
     /// nil in an open cluster.
@@ -63,6 +64,9 @@ struct PeerNodeService: Sendable {
             .unary(StellarMethods.PeerNode.usage) { (_: Google_Protobuf_Empty, _) in
                 let usages = try await meter?.here() ?? []
                 return ReplicaUsageResponse.with { $0.replicas = usages }
+            },
+            .unary(StellarMethods.PeerNode.history) { (request: MonitorHistoryRequest, _) in
+                await history?.history(request) ?? MonitorHistoryResponse()
             },
             .unary(StellarMethods.PeerNode.deliver) { (message: EventsMessage, _) in bus.deliver(message) },
             .unary(StellarMethods.PeerNode.images) { (_: Google_Protobuf_Empty, _) in

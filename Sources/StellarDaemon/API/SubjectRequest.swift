@@ -20,12 +20,14 @@ extension ApplicationStartRequest: SubjectRequest { var subject: String { name }
 extension ApplicationStopRequest: SubjectRequest { var subject: String { name } }
 extension ClusterForgetRequest: SubjectRequest { var subject: String { node } }
 extension ClusterScheduleRequest: SubjectRequest { var subject: String { node } }
+extension DashboardPublishRequest: SubjectRequest { var subject: String { host } }
 extension DatastoreDeleteRequest: SubjectRequest { var subject: String { "\(bucket)/\(key)" } }
 extension DatastoreSetRequest: SubjectRequest { var subject: String { "\(bucket)/\(key)" } }
 extension ImagesDeleteRequest: SubjectRequest { var subject: String { name } }
 extension ImagesLoginRequest: SubjectRequest { var subject: String { registry } }
 extension ImagesLogoutRequest: SubjectRequest { var subject: String { registry } }
 extension JobsStartRequest: SubjectRequest { var subject: String { name } }
+extension MonitorReceiverRequest: SubjectRequest { var subject: String { name } }
 extension NameserverCreateRequest: SubjectRequest { var subject: String { name } }
 extension NameserverDeleteRequest: SubjectRequest { var subject: String { name } }
 extension NetworkAddRouteRequest: SubjectRequest { var subject: String { cidr } }

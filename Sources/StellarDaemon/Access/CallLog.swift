@@ -57,6 +57,8 @@ struct CallLog: Sendable {
     private static func level(_ method: RPCMethod, _ caller: Caller) -> Logger.Level {
         // Each container's network plugin asks for its address.
         if caller.transport == .unix, method.service == StellarMethods.Network.serviceName { return .debug }
+        // An admin's dashboard asks for waiting hosts every few seconds.
+        if case .bearer = caller, method == StellarMethods.Access.status { return .debug }
         // Programs may send many messages a second.
         if method == StellarMethods.Events.publish { return .debug }
         let needed = MethodAccess.needed(for: method)

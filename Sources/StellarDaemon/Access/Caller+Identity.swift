@@ -5,8 +5,9 @@ import StellarState
 import StellarSystem
 
 extension Caller {
-    /// The name in its certificate, or that of the app whose socket it uses.
+    /// The name in its certificate, the owner of its bearer token, or the app whose socket it uses.
     var identity: AccessIdentity? {
+        if case .bearer(_, let uri) = self { return AccessIdentity(uri: uri) }
         guard case .unix(let path, _) = self else {
             return certificate?.uris.lazy.compactMap(AccessIdentity.init).first
         }

@@ -2,6 +2,7 @@ import FoundationEssentials
 import StellarAPI
 import StellarRPC
 import StellarState
+import StellarSystem
 import SwiftProtobuf
 
 /// Makes and revokes the certificates of people and programs.
@@ -13,6 +14,8 @@ struct Credentials: Sendable {
 
     var identity: NodeIdentity
     var records: AccessRecords
+
+    var bearerTokens: BearerTokens { BearerTokens(store: records.store, cluster: identity.own.cluster, clock: .system) }
 
     /// They are part of the certificate.
     private static let maximumPatterns = 16
@@ -52,16 +55,20 @@ struct Credentials: Sendable {
         guard lifetime > .zero else { throw AccessError(.invalidArgument, "lifetime: it must be longer than 0") }
         let (now, authority, key) = (WallClock.now(), try identity.authority, try KeyPair())
         let expiry = now + lifetime.components.seconds
-        let certificate = try authority.issue(owner, publicKey: key.publicKey, expiry: expiry)
         var response = AccessGrantResponse()
         response.credential = .with {
             ($0.name, $0.role, $0.apps, $0.createdBy) = (owner.name, owner.role.rawValue, owner.apps, caller)
             ($0.created.seconds, $0.expiry.seconds) = (now, expiry)
-            $0.fingerprint = Certificate(pem: certificate)?.fingerprint.hexadecimal ?? ""
         }
-        (response.certificate, response.key) = (certificate, key.pem)
         response.cluster = identity.own.cluster
         response.authorityCertificate = authority.certificate
+        if request.bearer {
+            response.bearerToken = try await bearerTokens.grant(to: owner, expiry: expiry, by: caller)
+            return response
+        }
+        response.certificate = try authority.issue(owner, publicKey: key.publicKey, expiry: expiry)
+        response.key = key.pem
+        response.credential.fingerprint = Certificate(pem: response.certificate)?.fingerprint.hexadecimal ?? ""
         // Before anyone has it: what is not in the store cannot be revoked.
         try await records.add(response.credential)
         return response
@@ -81,7 +88,10 @@ struct Credentials: Sendable {
             $0.hasLogin && $0.login.name == name || makers.contains($0.createdBy)
         }
         for token in tokens { try await records.setToken(token.id, nil) }
-        guard !found.isEmpty || !tokens.isEmpty else { throw AccessError(.notFound, "nobody named \(name) has access") }
+        let hadBearerTokens = try await bearerTokens.revoke { AccessIdentity(uri: $0.identity)?.name == name }
+        guard !found.isEmpty || !tokens.isEmpty || hadBearerTokens else {
+            throw AccessError(.notFound, "nobody named \(name) has access")
+        }
         for credential in found { try await records.revoke(credential) }
     }
 
@@ -97,6 +107,8 @@ struct Credentials: Sendable {
         // Otherwise the host could come back under another name.
         try await records.closeWindow()
         try await records.setRemoved(name, true)
+        // Root on that node may have opened a dashboard session.
+        try await bearerTokens.revoke { $0.kind != .api }
         for credential in found { try await records.revoke(credential) }
     }
 

@@ -46,6 +46,7 @@ struct MembersOnly: RPCAuthorizer {
     /// What a caller may do; nil for a stranger.
     func role(of caller: Caller) -> AccessRole? {
         if case .unix = caller { return caller.identity?.role ?? (caller.user == 0 ? .node : .admin) }
+        if case .bearer = caller { return caller.identity?.role }
         if let role = certifiedRole(of: caller) { return role }
         guard let ends = caller.ends else { return nil }
         if let host = HostPort(ends.client).flatMap({ IPv4Address($0.host) }), isTrustedContainer?(host) == true {
@@ -66,5 +67,13 @@ struct MembersOnly: RPCAuthorizer {
         }
         guard let acceptedNodes, let fingerprint = caller.certificate?.fingerprint else { return check() }
         return acceptedNodes.role(of: fingerprint, check: check)
+    }
+}
+
+extension MembersOnly {
+    /// Creates an authorizer for callers whose identity is already verified: the sockets of apps, and the HTTP gateway. Their
+    /// roles apply in an open cluster too.
+    init(rolesOnlyWith events: EventLog, logger: Logger) {
+        self.init(cluster: "", isRevoked: { _, _ in false }, events: events, logger: logger)
     }
 }

@@ -38,6 +38,16 @@ struct Permissions: Sendable {
         return containers.map { isTrusted && caller.covers(Selection($0.id)) ? $0 : $0.withoutSecrets }
     }
 
+    /// An app's versions as a caller may see them. The role `view` does not get the names of secret settings either.
+    func shown(_ versions: [ApplicationVersion], to caller: Caller) -> [ApplicationVersion] {
+        guard !role(caller).includes(.deploy) else { return versions }
+        return versions.map {
+            var version = $0
+            version.diff.removeAll { [$0.oldValue, $0.newValue].contains(FieldChange.mask) }
+            return version
+        }
+    }
+
     /// The client that a call acts for. If another node relays the call, this is the client of that node.
     ///
     /// - Throws: ``AccessError`` if the relayed identity is malformed.

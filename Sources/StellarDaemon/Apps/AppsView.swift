@@ -65,6 +65,11 @@ package struct AppsView: Sendable {
                 version.changes = revision.changes
                 version.current = revision == current
                 version.failure = revision.failure
+                guard let earlier = history.revisions.first(where: { $0.hash == revision.predecessor }) else { return }
+                version.diff = ApplicationFieldChange.between(
+                    (earlier.app, earlier.images),
+                    and: (revision.app, revision.images)
+                )
             }
         }
     }

@@ -83,8 +83,18 @@ extension CommandPreview {
 
     fileprivate var changes: [ApplicationFieldChange] {
         guard let before, let after else { return [] }
+        return ApplicationFieldChange.between((before.app, before.images), and: (after.app, after.images))
+    }
+}
+
+extension ApplicationFieldChange {
+    /// A spec, and the digest of each image tag in it.
+    typealias Version = (app: App, images: [String: String])
+
+    /// The settings that differ between two versions of an app, in the services that both have.
+    static func between(_ before: Version, and after: Version) -> [ApplicationFieldChange] {
         var changes = after.app.fieldChanges(since: before.app).map { ApplicationFieldChange($0, of: after.app.name) }
-        for (var new, newPinned) in zip(after.app.services, after.pinned.services) {
+        for (var new, newPinned) in zip(after.app.services, after.app.pinned(to: after.images).services) {
             guard var old = before.app.service(named: new.name) else { continue }
             // If the tag is the same, compare the digests, because the tag may have been pushed again.
             if old.image == new.image, let oldDigest = before.images[old.image], after.images[new.image] != nil {
@@ -97,10 +107,8 @@ extension CommandPreview {
         }
         return changes
     }
-}
 
-extension ApplicationFieldChange {
-    fileprivate init(_ change: FieldChange, of name: String) {
+    private init(_ change: FieldChange, of name: String) {
         self.init()
         self.name = name
         field = change.field

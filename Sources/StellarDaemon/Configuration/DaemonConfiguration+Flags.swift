@@ -88,6 +88,9 @@ extension DaemonConfiguration {
     package func validate() throws(ConfigurationError) {
         var problems: [String] = []
         if nodeID.isEmpty { problems.append("NodeID is empty; set it, or --node-name") }
+        if !gatewayAddress.isEmpty, HostPort(gatewayAddress) == nil {
+            problems.append("GatewayAddress: \"\(gatewayAddress)\" is not host:port, such as 10.0.1.33:9001")
+        }
         if HostPort(grpcAddress) == nil {
             problems.append(
                 "GRPCAddress: \"\(grpcAddress)\" is not host:port with a port of 1-65535, such as 10.0.1.33:9000"

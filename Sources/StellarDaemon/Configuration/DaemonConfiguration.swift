@@ -50,8 +50,15 @@ package struct DaemonConfiguration: Sendable, Hashable {
     package var proxyACMERoots = ""
     /// For an authority that knows its customers: `KEYID:KEY`, or the path of a file with it (RFC 8555, section 7.3.4).
     package var proxyACMEAccount = ""
-    /// `host:port` of the HTTP gateway.
-    package var gatewayAddress: String
+    /// `host:port` of the HTTP gateway; empty turns it off. The default is port 9001 of the API's address.
+    package var gatewayAddress: String {
+        get { customGatewayAddress ?? defaultGatewayAddress }
+        set { customGatewayAddress = newValue == defaultGatewayAddress ? nil : newValue }
+    }
+    private var customGatewayAddress: String?
+    private var defaultGatewayAddress: String {
+        HostPort(host: HostPort(grpcAddress)?.host ?? "127.0.0.1", port: 9001).description
+    }
     /// `host:port` of the event bus for its clients.
     package var eventsAddress: String
     /// `host:port` of the event bus for other nodes.
@@ -182,7 +189,6 @@ package struct DaemonConfiguration: Sendable, Hashable {
     package init(hostName: String, address: String) {
         nodeID = hostName
         grpcAddress = "\(address):\(Self.defaultPort)"
-        gatewayAddress = "\(address):9001"
         eventsAddress = "\(address):4222"
         eventsClusterAddress = "\(address):5222"
         eventsHTTPAddress = "\(address):4322"
@@ -192,6 +198,9 @@ package struct DaemonConfiguration: Sendable, Hashable {
 
     /// Where the API listens for programs of this host.
     package var socketPath: String { "\(stateDirectory)/stellar.sock" }
+
+    /// Where the HTTP gateway listens for the tunnels of `sctl dashboard`.
+    var gatewaySocketPath: String { "\(stateDirectory)/gateway.sock" }
 
     /// The gossip keys, which change while the daemon runs.
     package var keyringPath: String { "\(dataDirectory)/gossip-keys.json" }

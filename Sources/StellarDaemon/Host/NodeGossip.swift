@@ -124,6 +124,11 @@ final class NodeGossip: GossipPort {
         }
     }
 
+    /// The nodes that did not answer this node's last direct ping in time.
+    func unansweredPings() async -> Set<String> {
+        isOut ? [] : Set(await node.roundTrips().filter(\.roundTrip.isStale).map(\.name))
+    }
+
     func roundTrips() async -> [String: Duration] {
         guard !isOut else { return [:] }
         return Dictionary(await node.roundTrips().map { ($0.name, $0.roundTrip.smoothed) }, uniquingKeysWith: { $1 })

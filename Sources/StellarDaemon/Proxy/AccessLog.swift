@@ -25,8 +25,7 @@ final class AccessLog {
 
     /// Returns the complete lines that were added since the previous call. The first call returns all lines of the current file.
     func readNewLines() -> [ArraySlice<UInt8>] {
-        let current =
-            DirectoryOwner.access(directory) { open("\($0)/\(Self.file)", O_RDONLY | O_NONBLOCK | O_CLOEXEC) } ?? -1
+        let current = openCurrent()
         let lines = readToEnd()
         guard current >= 0 else { return lines }
         guard Self.status(of: current)?.st_ino != Self.status(of: descriptor)?.st_ino else {
@@ -37,6 +36,16 @@ final class AccessLog {
         descriptor = current
         offset = 0
         return lines + readToEnd()
+    }
+
+    /// Makes ``readNewLines()`` skip the lines that the file has now.
+    func skipToEnd() {
+        if descriptor < 0 { descriptor = openCurrent() }
+        offset = Self.status(of: descriptor)?.st_size ?? 0
+    }
+
+    private func openCurrent() -> Int32 {
+        DirectoryOwner.access(directory) { open("\($0)/\(Self.file)", O_RDONLY | O_NONBLOCK | O_CLOEXEC) } ?? -1
     }
 
     private func readToEnd() -> [ArraySlice<UInt8>] {
@@ -65,8 +74,7 @@ final class AccessLog {
         entry.time.nanos = Int32(time.components.attoseconds / 1_000_000_000)
         entry.client = (request["client_ip"] ?? request["remote_ip"])?.scalar ?? ""
         entry.method = request["method"]?.scalar ?? ""
-        let host = (request["host"]?.scalar ?? "").lowercased()
-        entry.host = host.hasPrefix("[") ? host : host.prefix { $0 != ":" }.split(separator: ".").joined(separator: ".")
+        entry.host = hostName(of: request["host"]?.scalar ?? "")
         // Query strings often contain tokens, and the `view` role can read this log.
         var path = (request["uri"]?.scalar ?? "").prefix { $0 != "?" }
         // A request may have a whole URL as its target (RFC 9112, section 3.2.2).
@@ -83,6 +91,41 @@ final class AccessLog {
             entry.error = String(status.dropFirst(CaddyPages.statusPrefix.count).prefix(64))
         }
         return entry
+    }
+
+    /// A `Host` header in lower case, without its port or a trailing dot.
+    static func hostName(of header: String) -> String {
+        let host = header.lowercased()
+        return host.hasPrefix("[") ? host : host.prefix { $0 != ":" }.split(separator: ".").joined(separator: ".")
+    }
+
+    /// Reads only the fields that metrics need. This runs for every request, so it searches the line instead of parsing it.
+    ///
+    /// A client cannot forge a match: inside a JSON string, every quote has a backslash before it.
+    static func summary(of line: ArraySlice<UInt8>) -> (host: String, status: Int, seconds: Double)? {
+        line.withUnsafeBytes { bytes in
+            var offset = 0
+            // Caddy writes these fields in this order.
+            func value(after key: StaticString, until end: Unicode.Scalar) -> String? {
+                guard let base = bytes.baseAddress else { return nil }
+                let length = key.utf8CodeUnitCount
+                while offset + length <= bytes.count,
+                    bytes[offset] != key.utf8Start[0] || memcmp(base + offset, key.utf8Start, length) != 0
+                {
+                    offset += 1
+                }
+                offset += length
+                guard offset <= bytes.count else { return nil }
+                let text = bytes[offset...].prefix(300).prefix { $0 != UInt8(ascii: end) }
+                return String(decoding: UnsafeRawBufferPointer(rebasing: text), as: UTF8.self)
+            }
+            guard let host = value(after: #","host":""#, until: "\""),
+                let seconds = value(after: #","duration":"#, until: ",").flatMap({ Double($0) }),
+                let status = value(after: #","status":"#, until: ",").flatMap({ Int($0) }),
+                (0..<1e9).contains(seconds), (0..<1000).contains(status)
+            else { return nil }
+            return (host, status, seconds)
+        }
     }
 
     /// Reads a number of seconds.

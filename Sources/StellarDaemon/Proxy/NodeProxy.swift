@@ -55,6 +55,8 @@ actor NodeProxy {
     /// The last configuration that failed to load, the error, and the time of the next attempt.
     private var refused: (apps: CaddyConfiguration.Apps, reason: String, next: ContinuousClock.Instant)?
     private var checked = CheckedSettings()
+    /// This node's gateway, which serves the published dashboard; nil until it listens.
+    private var gateway: ProxyTarget?
     private var log: CaddyLog
     /// Held while the routes and their files are updated.
     private let updates = KeyedLock<Int>()
@@ -106,13 +108,29 @@ actor NodeProxy {
         return general.compactMap { $0 } + checked.problems(of: routes) + [certificate].compactMap { $0 }
     }
 
+    private var dashboardHost: String? { cache.store.get(.only, from: Tables.dashboardHost) }
+
+    private var isNeeded: Bool { dashboardHost != nil || cache.current.apps.values.contains(where: \.app.hasHost) }
+
+    /// Sets the address of this node's gateway.
+    func setGateway(_ target: ProxyTarget) async {
+        gateway = target
+        if dashboardHost != nil { await updateDashboard() }
+    }
+
+    /// Applies a change of the dashboard's host name or of the gateway's address.
+    func updateDashboard() async {
+        scheduleCheck()
+        await update()
+    }
+
     /// The version of the running Caddy.
     var version: CaddyVersion? { loaded == nil ? nil : parts.startedVersion }
 
-    /// Waits until the proxy serves the apps that this node knows or has failed to, but no longer than `limit`.
+    /// Waits until the proxy serves the apps that this node knows or has failed to. `limit` does not apply while Caddy is starting.
     func waitUntilCurrent(limit: Duration) async throws {
         let end = clock.now + limit
-        while clock.now < end, cache.current.apps.values.contains(where: \.app.hasHost) {
+        while clock.now < end || isStarting, isNeeded {
             if case .failed = status { return }
             if basis == cache.current.versions, loaded == checked.apps || refused?.apps == checked.apps { return }
             try await clock.sleep(for: .milliseconds(20))
@@ -140,6 +158,9 @@ actor NodeProxy {
                 let routing = Controller(failure: "cannot update the proxy's routes", clock: clock, logger: logger)
                 group.addTask { await routing.run(on: [feed], waitsFirst: true) { await self.follow() } }
             }
+            let dashboard = Controller(failure: "cannot publish the dashboard", clock: clock, logger: logger)
+            let hostChanges = cache.store.changes(in: Tables.dashboardHost)
+            group.addTask { await dashboard.run(on: [hostChanges], waitsFirst: true) { await self.updateDashboard() } }
             group.addTask { await self.supervise() }
             group.addTask { await self.followCertificates() }
         }
@@ -159,7 +180,7 @@ actor NodeProxy {
 
     /// Checks the proxy again within ``period`` if any app uses it.
     private func scheduleCheck() {
-        guard !routes.routes.isEmpty || cache.current.apps.values.contains(where: \.app.hasHost) else { return }
+        guard !routes.routes.isEmpty || isNeeded else { return }
         supervisor.wake(after: Self.period)
     }
 
@@ -210,8 +231,9 @@ actor NodeProxy {
         let apps = current.apps.values
         basis = nil
         _ = directory.takeChanges(for: .routes)
-        guard !routes.routes.isEmpty || !files.isCurrent || apps.contains(where: \.app.hasHost) else { return false }
+        guard !routes.routes.isEmpty || !files.isCurrent || isNeeded else { return false }
         var new = ProxyRoutes(apps, replicas: directory.serving())
+        if let dashboardHost { new.addDashboard(host: dashboardHost, backend: gateway) }
         new.use(added: certificates.added.all())
         checked = (try? await check(new)) ?? CheckedSettings(unchecked: new)
         guard write(new) else { return false }
@@ -225,6 +247,9 @@ actor NodeProxy {
     ///
     /// - Throws: ``DiskError`` if Caddy rejects the app's settings.
     func check(_ app: App) async throws {
+        if let dashboardHost, let conflict = conflict(of: app, withDashboardAt: dashboardHost) {
+            throw DiskError(.alreadyExists, "\(conflict), which the published dashboard needs")
+        }
         guard app.hasHost else { return }
         let others = cache.current.apps.values.filter { $0.app.name != app.name }
         var candidate = DesiredApp(app: app, assignment: Assignment(), createdAt: .max)
@@ -234,6 +259,15 @@ actor NodeProxy {
         routes.use(added: certificates.added.all())
         guard let reason = try? await check(routes, newest: app.name).rejected[app.name] else { return }
         throw DiskError(.invalidArgument, "caddy rejects the proxy settings of \(app.name): \(reason)")
+    }
+
+    /// Says how an app would get the requests for the dashboard's host name; nil if it would not.
+    nonisolated func conflict(of app: App, withDashboardAt host: String) -> String? {
+        if app.services.flatMap(\.endpoints).contains(where: { $0.host?.lowercased() == host }) {
+            return "the app \(app.name) uses the host name \(host)"
+        }
+        return [settings.httpPort, settings.httpsPort].first(where: app.publishes)
+            .map { "the app \(app.name) uses port \($0)" }
     }
 
     private func checkAgain() async {

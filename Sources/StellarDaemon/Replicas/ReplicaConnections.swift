@@ -51,7 +51,12 @@ struct ReplicaConnections: Sendable {
             throw ClusterError(.failedPrecondition, "\(replica.id) has no address: its service has no network")
         }
         try await runtime.checkAccess(to: replica.id, by: .current)
-        try await connect(address, port, replica.id, requests, responses)
+        try await Self.connect(
+            to: SocketAddress(ipAddress: "\(address)", port: Int(port)),
+            of: "\(replica.id)",
+            requests: requests,
+            responses: responses
+        )
     }
 
     /// The container of one command, which no app has.
@@ -60,12 +65,14 @@ struct ReplicaConnections: Sendable {
         return ReplicaSearch.Found(id: id, node: start.node.isEmpty ? cluster.own.id : start.node)
     }
 
-    private func connect(
-        _ address: IPv4Address,
-        _ port: UInt16,
-        _ id: ContainerID,
-        _ requests: Requests,
-        _ responses: Responses
+    /// Opens a connection, and copies data between it and a call until either ends.
+    ///
+    /// - Parameter id: Names the server in the first response and in errors.
+    static func connect(
+        to address: SocketAddress,
+        of id: String,
+        requests: Requests,
+        responses: Responses
     ) async throws {
         let reader = ByteReader()
         let channel: any Channel
@@ -76,12 +83,15 @@ struct ReplicaConnections: Sendable {
                 .channelInitializer { channel in
                     channel.eventLoop.makeCompletedFuture { try channel.pipeline.syncOperations.addHandler(reader) }
                 }
-                .connect(to: try SocketAddress(ipAddress: "\(address)", port: Int(port))).get()
+                .connect(to: address).get()
         } catch {
-            throw ClusterError(.unavailable, "nothing listens on port \(port) of \(id)")
+            throw ClusterError(
+                .unavailable,
+                "nothing listens on \(address.port.map { "port \($0)" } ?? "the socket") of \(id)"
+            )
         }
         defer { channel.close(promise: nil) }
-        try await responses.send(.with { $0.replica = "\(id)" })
+        try await responses.send(.with { $0.replica = id })
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
                 var iterator = requests.makeAsyncIterator()

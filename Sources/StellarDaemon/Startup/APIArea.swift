@@ -39,9 +39,12 @@ struct APIArea: Sendable {
 
     /// Makes the servers of the sockets of apps. Their roles hold in an open cluster, too.
     static func forApps(_ services: [RPCService], events: EventLog, _ context: DaemonContext) -> AppSockets.Listen {
-        let rule = MembersOnly(cluster: "", isRevoked: { _, _ in false }, events: events, logger: context.logger("api"))
+        let rule = MembersOnly(rolesOnlyWith: events, logger: context.logger("api"))
         return { path in
-            let all = services.map { $0.authorized(by: rule) }
+            // A dashboard session would outlive the app's access.
+            let all = services.filter { $0.name != StellarMethods.Dashboard.serviceName }.map {
+                $0.authorized(by: rule)
+            }
             let server = RPCServer(services: all, configuration: settings(tls: nil), logger: context.logger("rpc"))
             _ = try await server.bind(.unix(path: path))
             return server

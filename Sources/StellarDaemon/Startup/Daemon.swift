@@ -86,7 +86,7 @@ package struct Daemon: Sendable {
         try await parts.cluster.bind(context)
         try await parts.prepareHost()
         try await api.accept(context)
-        return try parts.start(api.service)
+        return try parts.start(api.service) + [GatewayService(parts, services: services)]
     }
 
     private func serve(

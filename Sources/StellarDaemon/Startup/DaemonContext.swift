@@ -7,6 +7,8 @@ import StellarSystem
 struct DaemonContext: Sendable {
     var configuration: DaemonConfiguration
     var problems = Problems()
+    /// What is probably not intended, but leaves the node healthy.
+    var warnings = Problems()
     var resources = OpenResources()
     let clock = HostClock.system
     let restart = Restart()

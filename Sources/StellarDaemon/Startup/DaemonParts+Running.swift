@@ -59,7 +59,7 @@ extension DaemonParts {
             NetworkKeeper(network: network.nodeNetwork),
             ProxyKeeper(proxy: traffic.proxy), MessageService(bus: bus, cluster: operations),
             PortKeeper(ports: traffic.ports), ServiceAddressKeeper(addresses: traffic.services), runtime.guards,
-            ImageUpkeep(keeper: runtime.images), MemoryService(),
+            ImageUpkeep(keeper: runtime.images), MemoryService(), MonitorKeeper(monitor: monitor, context: context),
             ReloadService(server: api.servers[0], logger: context.logger("rpc")), GossipService(gossip: gossip),
             StoreSynchronizationService(store: store, gossip: gossip, peers: storeClients, trust: trust), api,
         ]

@@ -6,14 +6,32 @@ import StellarState
 /// The services behind the API.
 extension DaemonParts {
     var services: [RPCService] {
+        let openWarning = control.permissions.isOpen ? [context.configuration.openWarning].compactMap(\.self) : []
         let health = HealthService(
             startedAt: WallClock.now(),
             problems: { [problems = context.problems] in await problems.current() },
-            warnings: control.permissions.isOpen ? [context.configuration.openWarning].compactMap(\.self) : [],
+            warnings: { [warnings = context.warnings] in await warnings.current() + openWarning },
             admissions: control.access?.admissions,
+            dataDirectory: context.configuration.dataDirectory,
+            gossip: cluster.gossip,
             peers: { [operations] in await operations.nodes().filter { !$0.isSelf && $0.status == .alive } }
         )
-        return clusterServices(health) + appServices + nodeServices(health)
+        return clusterServices(health) + appServices + monitoringServices(health) + nodeServices(health)
+    }
+
+    private func monitoringServices(_ health: HealthService) -> [RPCService] {
+        let cache = traffic.cache
+        return [
+            MonitorService(monitor: monitor, cluster: operations, cache: cache, health: health, containers: meter)
+                .service,
+            DashboardService(
+                tokens: bearerTokens,
+                proxy: traffic.proxy,
+                cache: cache,
+                permissions: control.permissions,
+                socketPath: context.configuration.gatewaySocketPath
+            ).service,
+        ]
     }
 
     /// Nodes, networks, names and the store.
@@ -106,6 +124,7 @@ extension DaemonParts {
                 holder: network.portHolder,
                 lease: { await reconciler.grant($0, to: $1, sent: $2) },
                 meter: meter,
+                history: monitor.meter,
                 volumes: volumes,
                 bus: bus,
                 admissions: control.access?.admissions,

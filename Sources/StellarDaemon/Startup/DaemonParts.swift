@@ -1,7 +1,9 @@
+import StellarAPI
 import StellarAgent
 import StellarCore
 import StellarNet
 import StellarOrchestrator
+import StellarRuntime
 import StellarState
 import StellarStore
 
@@ -17,6 +19,8 @@ struct DaemonParts: Sendable {
     var traffic: NodeTraffic
     var storeClients: StoreClients
     var control: AccessControl
+    var monitor: ClusterMonitor
+    var bearerTokens: BearerTokens
     var bus = MessageBus()
 
     var apps: Orchestrator { runtime.controlPlane.orchestrator }
@@ -26,16 +30,7 @@ struct DaemonParts: Sendable {
         let cluster = try ClusterArea.make(context, disk.store)
         let network = try await NetworkArea.make(context, disk, gossip: cluster.gossip)
         let operations = try cluster.operations(context, disk.store)
-        let cache = LiveAppCache(store: disk.store, clock: context.clock, logger: context.logger("apps"))
-        let traffic = NodeTraffic(
-            cluster: operations,
-            cache: cache,
-            directory: disk.directory,
-            proxy: proxy(context, disk, cache, operations),
-            ports: ports(context, disk, network, cache),
-            services: serviceAddresses(context, disk: disk, network: network, cache: cache),
-            clock: context.clock
-        )
+        let traffic = traffic(context, disk: disk, network: network, operations: operations)
         let leases = try cluster.leases(context, disk, operations)
         let runtime = RuntimeArea.make(context, disk, network, gossip: cluster.gossip, traffic: traffic, leases: leases)
         let storeClients = try ClusterArea.storeClients(context, operations)
@@ -54,7 +49,40 @@ struct DaemonParts: Sendable {
                 AccessParts(context, operations, events: runtime.reconciler.events),
                 operations,
                 events: runtime.reconciler.events
-            ) { network.network.subnet }
+            ) { network.network.subnet },
+            monitor: monitor(context, agent: runtime.reconciler, traffic: traffic),
+            bearerTokens: BearerTokens(store: disk.store, cluster: context.identity?.own.cluster, clock: context.clock)
+        )
+    }
+
+    private static func traffic(
+        _ context: DaemonContext,
+        disk: StoreArea,
+        network: NetworkArea,
+        operations: ClusterOperations
+    ) -> NodeTraffic {
+        let cache = LiveAppCache(store: disk.store, clock: context.clock, logger: context.logger("apps"))
+        return NodeTraffic(
+            cluster: operations,
+            cache: cache,
+            directory: disk.directory,
+            proxy: proxy(context, disk, cache, operations),
+            ports: ports(context, disk, network, cache),
+            services: serviceAddresses(context, disk: disk, network: network, cache: cache),
+            clock: context.clock
+        )
+    }
+
+    private static func monitor(_ context: DaemonContext, agent: Reconciler, traffic: NodeTraffic) -> ClusterMonitor {
+        let transport = CurlAlertTransport()
+        context.resources.add { await transport.client.shutdown() }
+        let namespace = context.configuration.namespace
+        return ClusterMonitor(
+            cluster: traffic.cluster,
+            cache: traffic.cache,
+            proxy: traffic.proxy,
+            meter: NodeMeter(agent: agent, proxy: traffic.proxy, namespace: namespace, clock: context.clock),
+            transport: transport
         )
     }
 

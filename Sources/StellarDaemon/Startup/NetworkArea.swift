@@ -1,3 +1,4 @@
+import Glibc
 import Logging
 import StellarCore
 import StellarNet
@@ -16,8 +17,11 @@ struct NetworkArea: Sendable {
     /// The program of this host that has a port.
     var portHolder: @Sendable (PublishedPort) -> String? {
         { [network, ownPorts] port in
-            if let holder = PortHolder.of(port, gateway: network.subnet?.gateway) { return holder.description }
             let isOwn = ownPorts.contains { $0 == port.transport && port.ports.contains(UInt16(clamping: $1)) }
+            // The daemon's other ports are the HTTP gateway's, which an app may take: MinIO's console has 9001 too.
+            if let holder = PortHolder.of(port, gateway: network.subnet?.gateway), isOwn || holder.pid != getpid() {
+                return holder.description
+            }
             return isOwn ? "stellar" : nil
         }
     }

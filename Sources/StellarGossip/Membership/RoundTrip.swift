@@ -6,7 +6,7 @@ package struct RoundTrip: Sendable, Hashable {
     private var deviation: Float
     package private(set) var samples: UInt32 = 1
     /// The last ping gave no sample: the path may be slower now (Karn's rule, RFC 6298 section 3).
-    var isStale = false
+    package internal(set) var isStale = false
 
     /// The mean: it moves by an eighth of the difference to each new sample.
     package var smoothed: Duration { .microseconds(Int64(mean)) }

@@ -8,6 +8,8 @@ public enum Caller: Sendable, Hashable {
     /// The same over TLS. The certificate is nil where the client sent none; one that was sent is verified
     /// (``RPCTLSConfiguration/ClientCertificates``).
     case tls(Ends, certificate: RPCPeerCertificate?)
+    /// A client of an HTTP gateway in this process, which has verified its bearer token. `identity` is the token's owner.
+    case bearer(Ends, identity: String)
 
     /// Both ends of a connection, as `HOST:PORT`.
     public struct Ends: Sendable, Hashable {
@@ -31,7 +33,7 @@ public enum Caller: Sendable, Hashable {
     public var transport: Transport {
         switch self {
         case .unix: .unix
-        case .tcp, .tls: .tcp
+        case .tcp, .tls, .bearer: .tcp
         }
     }
 
@@ -39,7 +41,7 @@ public enum Caller: Sendable, Hashable {
     public var address: String {
         switch self {
         case .unix(let path, _): RPCAddress.unix(path: path).description
-        case .tcp(let ends), .tls(let ends, _): ends.client
+        case .tcp(let ends), .tls(let ends, _), .bearer(let ends, _): ends.client
         }
     }
 
@@ -47,7 +49,7 @@ public enum Caller: Sendable, Hashable {
     public var ends: Ends? {
         switch self {
         case .unix: nil
-        case .tcp(let ends), .tls(let ends, _): ends
+        case .tcp(let ends), .tls(let ends, _), .bearer(let ends, _): ends
         }
     }
 

@@ -71,6 +71,30 @@ package struct CertificateAuthority: Sendable, Hashable {
         return try certificate.signed(by: signer, as: issuer)
     }
 
+    /// Issues a certificate for an HTTPS server. It does not expire, and has no URI, so it gives no access to the cluster.
+    ///
+    /// - Parameters:
+    ///   - hosts: DNS names and IP addresses. Anything else is left out.
+    ///   - publicKey: a SubjectPublicKeyInfo in DER, of P-256.
+    /// - Returns: PEM.
+    package func issue(forHosts hosts: [String], publicKey: [UInt8]) throws(CertificateError) -> String {
+        guard let signer = KeyPair(pem: key), let issuer = Certificate(pem: certificate) else {
+            throw CertificateError("the authority's certificate or key cannot be used")
+        }
+        let names = hosts.compactMap { host -> String? in
+            var bytes = [UInt8](repeating: 0, count: 16)
+            if inet_pton(AF_INET, host, &bytes) == 1 || inet_pton(AF_INET6, host, &bytes) == 1 { return "IP:\(host)" }
+            return host.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || ".-".contains($0)) }
+                ? "DNS:\(host)" : nil
+        }
+        let subjectKey = try PublicKey(publicKey)
+        let certificate = try Certificate(subject: "Stellar gateway", publicKey: subjectKey.pointer, end: Self.noEnd)
+        try certificate.add(NID_basic_constraints, "critical,CA:FALSE")
+        try certificate.add(NID_ext_key_usage, "serverAuth")
+        try certificate.add(NID_subject_alt_name, names.joined(separator: ","))
+        return try certificate.signed(by: signer, as: issuer)
+    }
+
     /// `20261223175200Z`
     private static func time(_ seconds: Int64) -> String {
         var (clock, parts) = (time_t(clamping: max(0, min(seconds, 253_402_300_799))), tm())

@@ -27,7 +27,7 @@ enum HandlerTask {
                 log(nil)
             } catch {
                 var trailers = call.trailingMetadata
-                let failure = (error as? RPCError) ?? status(of: error)
+                let failure = status(of: error)
                 trailers.add(contentsOf: failure.metadata)
                 mailbox.send(.done(call.stream, nil, failure, trailers: trailers))
                 log(failure)
@@ -71,8 +71,9 @@ enum HandlerTask {
         return nil
     }
 
-    private static func status(of error: any Error) -> RPCError {
-        error is CancellationError
+    static func status(of error: any Error) -> RPCError {
+        if let error = error as? RPCError { return error }
+        return error is CancellationError
             ? RPCError(.cancelled, "the call was cancelled") : RPCError(.unknown, String(describing: error))
     }
 }

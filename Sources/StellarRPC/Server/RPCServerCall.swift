@@ -11,12 +11,17 @@ public final class RPCServerCall: Sendable {
     /// The client that made the call.
     public let caller: Caller
 
+    private enum Destination {
+        case connection(LoopMailbox<ServerCommand>)
+        case local(@Sendable (ByteBuffer) async throws -> Void)
+    }
+
     let stream: Int32
     /// nil where the handler receives its one request as an argument.
     let inbox: MessageInbox?
     /// nil where the handler returns its one response.
     let gate: SendGate?
-    private let mailbox: LoopMailbox<ServerCommand>
+    private let destination: Destination
     private let trailing = Mutex<RPCMetadata>([:])
     private let subjectText = Mutex("")
 
@@ -36,7 +41,19 @@ public final class RPCServerCall: Sendable {
         self.stream = stream
         self.inbox = inbox
         self.gate = gate
-        self.mailbox = mailbox
+        destination = .connection(mailbox)
+    }
+
+    /// Creates a call from within this process, which passes each response to `receive`.
+    init(method: RPCMethod, caller: Caller, receive: @escaping @Sendable (ByteBuffer) async throws -> Void) {
+        self.method = method
+        metadata = [:]
+        deadline = nil
+        self.caller = caller
+        stream = 0
+        inbox = nil
+        gate = nil
+        destination = .local(receive)
     }
 
     /// The requests, in order, to be read once. Throws `RPCError` with `cancelled` when the call is cancelled. Empty in a
@@ -47,7 +64,8 @@ public final class RPCServerCall: Sendable {
     ///
     /// - Throws: `RPCError` if the call has ended; `internalError` in a handler that returns its response.
     public func send(_ message: ByteBuffer) async throws {
-        guard let gate else {
+        if case .local(let receive) = destination { return try await receive(message) }
+        guard let gate, case .connection(let mailbox) = destination else {
             throw RPCError(.internalError, "\(method): a unary handler returns its response instead of sending it")
         }
         try await gate.enter(message.readableBytes + MessageFramer.prefixLength)
@@ -56,7 +74,7 @@ public final class RPCServerCall: Sendable {
 
     /// Sends the headers now, with metadata. Without it they go with the first message. Only the first call has an effect.
     public func sendInitialMetadata(_ metadata: RPCMetadata) {
-        mailbox.send(.headers(stream, metadata))
+        if case .connection(let mailbox) = destination { mailbox.send(.headers(stream, metadata)) }
     }
 
     /// Sets the metadata that goes with the status.

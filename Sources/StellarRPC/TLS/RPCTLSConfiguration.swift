@@ -114,6 +114,9 @@ public enum RPCTLSConfiguration {
         /// Refuses clients that speak only TLS 1.2 (RFC 5246).
         public var requiresTLS13 = false
 
+        /// Turn this off for a server of HTTP/1.1, which needs no ALPN.
+        package var requiresHTTP2 = true
+
         /// The time from the accepted connection to the end of the handshake.
         public var handshakeTimeout: Duration
 

@@ -80,6 +80,22 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
 
     private static func setUp(_ pointer: OpaquePointer, as server: RPCTLSConfiguration.Server) throws(RPCTLSError) {
         if server.requiresTLS13 { _ = COpenSSL_SSL_CTX_set_min_proto_version(pointer, TLS1_3_VERSION) }
+        if server.requiresHTTP2 { selectHTTP2(pointer) }
+        try TLSFiles.use(server.identity, in: pointer)
+        switch server.clientCertificates {
+        case .none: break
+        case .request(let roots):
+            try TLSFiles.trust(roots, in: pointer)
+            TLSFiles.nameAuthorities(roots, in: pointer)
+            SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, Self.isForClients)
+        case .require(let roots):
+            try TLSFiles.trust(roots, in: pointer)
+            TLSFiles.nameAuthorities(roots, in: pointer)
+            SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, Self.isForClients)
+        }
+    }
+
+    private static func selectHTTP2(_ pointer: OpaquePointer) {
         SSL_CTX_set_alpn_select_cb(
             pointer,
             { _, selected, selectedLength, offered, offeredLength, _ in
@@ -94,18 +110,6 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
             },
             nil
         )
-        try TLSFiles.use(server.identity, in: pointer)
-        switch server.clientCertificates {
-        case .none: break
-        case .request(let roots):
-            try TLSFiles.trust(roots, in: pointer)
-            TLSFiles.nameAuthorities(roots, in: pointer)
-            SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, Self.isForClients)
-        case .require(let roots):
-            try TLSFiles.trust(roots, in: pointer)
-            TLSFiles.nameAuthorities(roots, in: pointer)
-            SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, Self.isForClients)
-        }
     }
 
     /// OpenSSL refuses a certificate whose extended key usage has no `clientAuth`, and takes one without that extension: a
@@ -141,9 +145,11 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
         }
         if let clock = role.clock { X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl), time_t(clamping: clock.now())) }
         switch role {
-        case .server:
+        case .server(let configuration):
             SSL_set_accept_state(ssl)
-            return try TLSEngine(taking: ssl, side: .server)
+            var engine = try TLSEngine(taking: ssl, side: .server)
+            engine.requiresHTTP2 = configuration.requiresHTTP2
+            return engine
         case .client(let configuration):
             SSL_set_connect_state(ssl)
             if let uri = uri ?? configuration.serverURI { return try TLSEngine(taking: ssl, side: .clientOfURI(uri)) }

@@ -55,6 +55,7 @@ package struct TLSEngine: ~Copyable {
     private static let plaintextAlert: [UInt8] = [21, 3, 1, 0, 2, 2, 10]
 
     var isRevoked: Revocation?
+    var requiresHTTP2 = true
     private let ssl: OpaquePointer
     private let input: OpaquePointer
     private let output: OpaquePointer
@@ -177,7 +178,7 @@ package struct TLSEngine: ~Copyable {
 
     /// Why a handshake that OpenSSL accepted does not count.
     private func objection(to certificate: RPCPeerCertificate?) -> RPCTLSError? {
-        guard agreedOnHTTP2 else { return Self.noHTTP2 }
+        guard agreedOnHTTP2 || !requiresHTTP2 else { return Self.noHTTP2 }
         if case .clientOfURI(let uri) = side, certificate?.has(uri: uri) != true {
             return Self.wrongName(certificate, uri)
         }

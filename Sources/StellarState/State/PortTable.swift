@@ -155,6 +155,10 @@ extension App {
     /// Whether the app has an HTTP endpoint.
     package var hasHost: Bool { firstHost != nil }
 
+    package func publishes(tcpPort port: Int) -> Bool {
+        services.flatMap(\.ports).contains { $0.transport == .tcp && $0.ports.contains(UInt16(clamping: port)) }
+    }
+
     /// The host name of the app's first HTTP endpoint.
     fileprivate var firstHost: String? {
         services.lazy.flatMap(\.endpoints).first { $0.protocol == .http }.map { $0.host ?? "" }

@@ -104,6 +104,28 @@ package struct ProxyRoutes: Sendable, Hashable {
         return changed
     }
 
+    /// Routes a host name to the dashboard. No app may serve any path of it, because its pages could read the login tokens.
+    ///
+    /// - Parameter backend: This node's gateway; nil while it is not listening.
+    package mutating func addDashboard(host: String, backend: ProxyTarget?) {
+        for place in routes.keys where place.host == host {
+            routes[place] = nil
+            sources[place] = nil
+        }
+        places = places.mapValues { $0.filter { $0.host != host } }
+        var options = Endpoint.HTTP()
+        options.tls = true
+        // This is not a valid app name, so it cannot collide with one.
+        let owner = "(dashboard)"
+        holders[host] = owner
+        routes[Place(host: host)] = Route(
+            app: owner,
+            services: [],
+            options: options,
+            backends: backend.map { [$0] } ?? []
+        )
+    }
+
     /// The routes of one app.
     package func only(app: String) -> ProxyRoutes {
         var result = self

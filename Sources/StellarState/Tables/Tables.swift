@@ -23,6 +23,8 @@ package enum Tables {
         proxyFiles.layout, proxyGeneration.layout,
         admissionWindow.layout, joinTokens.layout, credentials.layout, revokedCertificates.layout,
         removedNodes.layout, gossipKeyTime.layout, revisionKey.layout,
+        bearerTokens.layout, dashboardHost.layout,
+        alertReceivers.layout, sentAlerts.layout, deliveryErrors.layout, lowDiskSpace.layout, crashLoops.layout,
         backupKeys.layout,
     ]
 
@@ -197,6 +199,35 @@ package enum Tables {
         restore: .replace
     )
 
+    /// The host name under which the proxies serve the dashboard.
+    package static let dashboardHost = Table<SingleKey, String>(
+        "proxy settings",
+        bucket: StoreBucket.proxy,
+        prefix: "dashboard-host",
+        codec: .json,
+        restore: .addMissing
+    )
+
+    // MARK: Alerts
+
+    /// By name.
+    package static let alertReceivers: Table<String, AlertReceiver> = alertTable("receivers/", restore: .addMissing)
+    /// The alerts that a receiver has been sent and that have not been resolved yet, by receiver and ``Alert/id``.
+    package static let sentAlerts: Table<NestedKey<String>, Alert> = alertTable("sent/")
+    /// Why the last delivery failed, by receiver.
+    package static let deliveryErrors: Table<String, String> = alertTable("errors/")
+    /// The percentage of free disk space of each node that is running out. Other nodes have no record.
+    package static let lowDiskSpace: Table<String, Int> = nodeTable("low-disk/")
+    /// The replicas that keep crashing, by node. Nodes without any have no record.
+    package static let crashLoops: Table<String, [String]> = nodeTable("crash-loops/")
+
+    private static func alertTable<Key, Value: Codable>(
+        _ prefix: String,
+        restore: TableLayout.Restore = .never
+    ) -> Table<Key, Value> {
+        Table("alerts", bucket: StoreBucket.alerts, prefix: prefix, codec: .json, restore: restore)
+    }
+
     // MARK: Backups
 
     /// The keys that nodes have encrypted a `Datastore.Backup` with, by fingerprint, so that any node can restore it.
@@ -215,6 +246,8 @@ package enum Tables {
     package static let joinTokens: Table<String, AccessToken> = accessTable("token/", codec: .json)
     /// The issued credentials, keyed by `ROLE/NAME/PREFIX`, where `PREFIX` is the start of the certificate's fingerprint.
     package static let credentials: Table<String, AccessCredential> = accessTable("credential/", codec: .json)
+    /// The tokens of the HTTP gateway, by their SHA-256 in hexadecimal. The tokens themselves are not stored.
+    package static let bearerTokens: Table<String, BearerToken> = accessTable("bearer/", codec: .json)
     /// The name of each revoked certificate's owner, by fingerprint.
     package static let revokedCertificates: Table<String, String> = accessTable("revoked/", codec: .json)
     /// Nodes that an operator removed from the cluster. The value is always true.

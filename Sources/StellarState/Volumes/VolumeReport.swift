@@ -120,26 +120,26 @@ package struct VolumeReport: Sendable {
     }
 
     /// Problems that do not stop replicas: diverged data, and standby copies that are missing or overdue.
-    ///
-    /// A copy is overdue when it has missed two updates, with a minute of slack.
     package func warnings(standby: StandbyPolicy?, now: Int64) -> [String] {
         guard condition == .ready else { return [] }
-        var warnings = others.filter { $0.status.role == .diverged }.map { holder in
+        let warnings = others.filter { $0.status.role == .diverged }.map { holder in
             "\(holder.node) has diverged data of volume \(volume), which may contain writes that the primary lacks. "
                 + "\(sizeHint). To save the diverged data: sctl volumes backup \(volume) --node \(holder.node). "
                 + "To delete it: sctl volumes delete \(volume) --node \(holder.node)"
         }
-        guard let standby, let created = holders.first(where: { $0.node == primary?.node })?.status.createdAt else {
-            return warnings
-        }
+        return warnings + [standbyWarning(standby, now: now)].compactMap(\.self)
+    }
+
+    /// Describes missing or overdue standby copies. A copy is overdue when it has missed two updates, with a minute of slack.
+    package func standbyWarning(_ standby: StandbyPolicy?, now: Int64) -> String? {
+        guard condition == .ready, let standby,
+            let created = holders.first(where: { $0.node == primary?.node })?.status.createdAt
+        else { return nil }
         let limit = now - 2 * standby.every.components.seconds - 60
         let fresh = copies.count { $0.status.updatedAt ?? 0 >= limit }
-        guard fresh < standby.copies, created < limit else { return warnings }
+        guard fresh < standby.copies, created < limit else { return nil }
         let overdue = copies.dropFirst(fresh).map { "; \(Self.describe($0, now: now)) is overdue" }
-        warnings.append(
-            "volume \(volume) has \(fresh) of \(standby.copies) standby copies up to date\(overdue.joined())"
-        )
-        return warnings
+        return "volume \(volume) has \(fresh) of \(standby.copies) standby copies up to date\(overdue.joined())"
     }
 }
 

@@ -23,6 +23,8 @@ package enum StoreBucket {
     package static let proxy = "stellar.v1.proxy"
     /// Who belongs to the cluster, and who may use it.
     package static let access = "stellar.v1.access"
+    /// The receivers of alerts, and the alerts that were sent to them.
+    package static let alerts = "stellar.v1.alerts"
     /// What nodes report of themselves: keys begin with the node's own name.
     package static let nodes = "stellar.v1.nodes"
     /// Of the store itself.

@@ -11,6 +11,13 @@ struct HostCertificate: Sendable, Hashable {
     /// Why the latest order failed; nil if it did not.
     var problem: String?
 
+    /// When the certificate is valid, in seconds since 1970. nil if it is from the cluster's own CA, whose certificates last
+    /// for hours and are renewed only when a client connects.
+    var monitoredPeriod: ClosedRange<Int64>? {
+        guard let file, !file.issuer.hasPrefix("CN=Stellar") else { return nil }
+        return min(file.start, file.expiry)...file.expiry
+    }
+
     /// A host that has no certificate because the order failed, in words. Names below a wildcard host do not count: strangers
     /// choose them.
     static func problem(_ routes: ProxyRoutes, in directory: String) -> String? {

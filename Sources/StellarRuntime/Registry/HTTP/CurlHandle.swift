@@ -81,7 +81,7 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
             let message =
                 "refusing to follow it to \(address), a loopback or link-local address; "
                 + "to allow that, name the registry as 'server' in its hosts.toml"
-            return .failure(HTTPFailure(.invalid, message))
+            return .failure(HTTPFailure(.localAddress, message))
         }
         return code == CURLE_OK ? .success(()) : .failure(failure(code))
     }

@@ -127,6 +127,8 @@ package struct HTTPFailure: Error, Sendable, Hashable, CustomStringConvertible {
         case timeout
         /// The request cannot be sent at all.
         case invalid
+        /// The host has a loopback or link-local address, which the request does not allow.
+        case localAddress
         /// The response is larger than the caller accepts.
         case tooLarge
     }
@@ -145,7 +147,7 @@ package struct HTTPFailure: Error, Sendable, Hashable, CustomStringConvertible {
     package var isTransient: Bool {
         switch kind {
         case .unreachable, .broken, .timeout, .unresolved: true
-        case .tls, .invalid, .tooLarge: false
+        case .tls, .invalid, .localAddress, .tooLarge: false
         }
     }
 }

@@ -1,0 +1,193 @@
+// The page of one app.
+
+import { can, load, path, redraw, state } from './api.js';
+import { chart } from './chart.js';
+import { h } from './dom.js';
+import {
+  action, ago, alertRow, appStatus, bytes, capitalize, card, count, duration, empty, logsLink, number, pageHeader,
+  replicaStatus, replicasOf, secondsSince, serviceOf, squares, status, table, urls,
+} from './ui.js';
+
+const CHARTS = [
+  { title: 'CPU', series: [{ key: 'cpu' }], format: cores => `${number(100 * cores)}%`, minimum: 0.01 },
+  { title: 'Memory', series: [{ key: 'memory' }], format: bytes, minimum: 1024 ** 2, base: 1024 },
+  {
+    title: 'Requests',
+    series: [{ key: 'requests', label: 'all' }, { key: 'errors', label: '5xx', tone: 'warning' }],
+    format: rate => `${number(rate)}/s`,
+    minimum: 1,
+  },
+  {
+    title: 'Latency',
+    series: [{ key: 'latency_p50', label: 'p50' }, { key: 'latency_p95', label: 'p95', tone: 'second' }],
+    format: seconds => (seconds < 1 ? `${number(1000 * seconds)} ms` : `${number(seconds)} s`),
+    minimum: 0.001,
+  },
+];
+
+let range = 'hour';
+
+export function appPage(name) {
+  const app = state.apps.find(app => app.name === name);
+  if (!app) return pageHeader('App not found', `The cluster has no app named ${name}.`);
+  const canRead = can('view', name);
+  const versions = (canRead && load(path`/v1/apps/${name}/history`, { seconds: 30, live: true }).value) || [];
+  const alerts = state.alerts.filter(alert => alert.app === name && alert.severity !== 'info');
+  return [
+    pageHeader([name, status(appStatus(app))], h('span.urls', urls(app)), canRead && logsLink(name), replicasOf(app).length > 0 && restart(name)),
+    alerts.length > 0 && h('div.card', h('ul.rows', alerts.map(alertRow))),
+    app.rollout && rollout(app),
+    canRead && charts(name, versions),
+    [...Map.groupBy(replicasOf(app), serviceOf)].map(([service, replicas]) => serviceCard(service, replicas)),
+    stoppedServices(app),
+    jobs(name),
+    volumes(name),
+    canRead && h('div.columns', history(name, versions), explanation(name)),
+  ];
+}
+
+const canChange = name => can('deploy', name.split('.')[0]);
+
+const restart = name => canChange(name) && action({
+  label: 'Restart',
+  title: `Restart ${name}`,
+  text: 'The containers are stopped and started again, with the same settings and data.',
+  url: path`/v1/apps/${name}/restart`,
+  done: `Restarted ${name}.`,
+});
+
+const scale = (service, replicas) => canChange(service) && action({
+  label: 'Scale',
+  title: `Scale ${service}`,
+  text: `It has ${count(replicas, 'replica')} now. Scaling down removes the highest-numbered replicas.`,
+  url: path`/v1/apps/${service}/scale`,
+  input: { label: 'Replicas', name: 'replicas', type: 'number', min: 0, value: replicas },
+  done: `Scaled ${service}.`,
+});
+
+function rollout(app) {
+  const old = replicasOf(app).filter(replica => replica.status.former);
+  const changing = new Set(old.map(serviceOf));
+  const done = replicasOf(app).filter(replica =>
+    changing.has(serviceOf(replica)) && !replica.status.former && replicaStatus(replica).tone === 'ok').length;
+  const progress = old.length ? `${count(old.length, 'replica')} left to update` : 'Waiting for the new replicas';
+  return h('section.card',
+    h('header', h('h2', `Rollout ${app.rollout.state}`), h('span.muted', progress)),
+    h('div.body',
+      h('div.bar', h('div', { style: `width: ${old.length ? (100 * done) / (done + old.length) : 100}%` })),
+      app.rollout.reason && h('p.muted', app.rollout.reason)));
+}
+
+function charts(name, versions) {
+  const { value, error } = load(path`/v1/apps/${name}/metrics?range=${range}`, { seconds: 5 });
+  const marks = versions.map(version => ({ time: new Date(version.created_at) / 1000, label: `v${version.number}` }))
+    .filter(mark => mark.time > Date.now() / 1000 - (range === 'day' ? 86400 : 3600));
+  const choice = (id, label) => h('button', { 'aria-pressed': String(range === id), onclick() { range = id; redraw(); } }, label);
+  return card('Metrics',
+    [
+      value?.missing.length > 0 && h('span.muted', `No data from ${value.missing.join(', ')}`),
+      h('div.segments', choice('hour', '1 hour'), choice('day', '24 hours')),
+    ],
+    value?.points.length
+      ? h('div.charts', CHARTS.map(settings => chart(settings, value, marks)))
+      : empty(error ?? 'No samples yet. Each node takes one every 15 seconds.'));
+}
+
+function serviceCard(service, replicas) {
+  const rows = replicas.map(replica => {
+    const { reason, health_reason: healthReason, restarts, started_at: startedAt, former, state: phase } = replica.status;
+    const shown = replicaStatus(replica);
+    return [
+      [h('b', replica.name.split('.').slice(1).join('.')), former && h('span.tag', 'old version')],
+      replica.node,
+      [status(shown), shown.tone !== 'ok' && h('div.note', healthReason ?? reason)],
+      restarts,
+      phase === 'running' && startedAt ? duration(secondsSince(startedAt)) : '–',
+      can('view', service.split('.')[0]) && logsLink(replica.name),
+    ];
+  });
+  const { image } = replicas.find(replica => !replica.status.former) ?? replicas[0];
+  return h('div.service', card([service.split('.')[1], h('code.clip', image.replace(/@sha256:.*/, ''))],
+    [squares(replicas), scale(service, replicas.length), restart(service)],
+    table(['Replica', 'Node', 'Status', '~Restarts', '~Uptime', ''], rows)));
+}
+
+/** Services without replicas are only in the app's definition. */
+function stoppedServices(app) {
+  const { value } = load(path`/v1/apps/${app.name}`, { seconds: 60, live: true });
+  return (value?.definition?.services ?? []).filter(service => service.replicas === 0 && !service.job).map(service =>
+    card(service.name, [status({ tone: 'idle', label: 'Stopped' }), scale(`${app.name}.${service.name}`, 0)]));
+}
+
+function jobs(app) {
+  const rows = state.jobs.filter(job => job.name.startsWith(`${app}.`)).map(job => {
+    const [run] = job.runs;
+    const isCurrent = state.alerts.some(alert => alert.kind === 'job_failed' && alert.subject === job.name);
+    const tone = { running: 'info', succeeded: 'ok', failed: isCurrent ? 'critical' : 'idle' }[run?.state];
+    const wait = job.next_run && -secondsSince(job.next_run);
+    return [
+      h('b', job.name.split('.')[1]),
+      job.schedule ? h('code', job.schedule) : job.trigger,
+      run ? [status({ tone, label: capitalize(run.state) }), h('div.note', ago(run.started_at), run.reason && ` · ${run.reason}`)] : 'Never',
+      !job.next_run ? '–' : wait > 0 ? `in ${duration(wait)}` : 'due',
+      h('span.tools',
+        run && h('a.button', { href: path`#/logs/${job.name}/${run.number}`, 'aria-label': `Logs of ${job.name}` }, 'Logs'),
+        job.node && canChange(app) && action({
+          label: 'Run',
+          title: `Run ${job.name}`,
+          text: `The job starts now, on ${job.node}.`,
+          url: path`/v1/jobs/${job.name}/run`,
+          done: `Started ${job.name}.`,
+        })),
+    ];
+  });
+  return rows.length > 0 && card('Jobs', null, table(['Job', '~Trigger', 'Last run', '~Next run', ''], rows));
+}
+
+function volumes(app) {
+  const tones = { primary: 'ok', copy: 'idle', new: 'info', diverged: 'warning', unreachable: 'unknown' };
+  const rows = state.volumes.filter(volume => volume.volume.startsWith(`${app}.`)).map(volume => [
+    h('b', volume.volume),
+    volume.node,
+    status({ tone: tones[volume.role] ?? 'critical', label: capitalize(volume.role) }),
+    volume.updated_at ? ago(volume.updated_at) : '–',
+  ]);
+  return rows.length > 0 && card('Volumes', null, table(['Volume', 'Node', 'Role', '~Copied'], rows));
+}
+
+function history(app, versions) {
+  const current = versions.find(version => version.current);
+  const rows = versions.map(version => h('li.version',
+    h('div.line',
+      h('b', `v${version.number}`),
+      version.current && h('span.tag.current', 'current'),
+      version.failure && h('span.tag', 'failed'),
+      h('span.grow.muted', `${version.command} · `, ago(version.created_at)),
+      version.id !== current?.id && !version.failure && canChange(app) && action({
+        label: 'Roll back',
+        title: `Roll back ${app} to v${version.number}`,
+        text: 'This deploys the settings and images of that version. Data in volumes does not change.',
+        url: path`/v1/apps/${app}/rollback`,
+        body: { version: version.id },
+        done: `Rolled back ${app} to v${version.number}.`,
+      })),
+    version.failure && h('div.note', version.failure),
+    version.changes.map(change => h('div.note', change)),
+    version.diff && h('details', { open: version === versions[0] }, h('summary', count(version.diff.length, 'changed setting')), diff(version.diff))));
+  return card('History', null, rows.length ? h('ul.rows', rows) : empty('No versions yet.'));
+}
+
+const diff = changes => h('div.diff', changes.map(change => {
+  const field = [...change.name.split('.').slice(1), change.field].join('.');
+  return [
+    change.old_value && h('del', `− ${field}: ${change.old_value}`),
+    change.new_value && h('ins', `+ ${field}: ${change.new_value}`),
+  ];
+}));
+
+function explanation(name) {
+  const { value, error } = load(path`/v1/apps/${name}/why`, { seconds: 10, live: true });
+  const lines = (value ?? [error ?? '']).map(line =>
+    h(line.startsWith(' ') ? 'pre' : 'p', line.replace(/(sha256:\w{12})\w+/g, '$1')));
+  return card('Explanation', h('code', `sctl why ${name}`), h('div.why', lines));
+}

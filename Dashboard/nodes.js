@@ -1,0 +1,104 @@
+// The nodes: their capacity and versions, and which of them reach each other.
+
+import { can, path, state } from './api.js';
+import { h } from './dom.js';
+import {
+  action, ago, capitalize, card, count, healthOf, meter, nodeStatus, pageHeader, replicasOf, sortedNodes, status, table,
+} from './ui.js';
+
+const LINKS = {
+  ok: { symbol: '✓', label: 'Reaches it' },
+  warning: { symbol: '!', label: 'Last direct ping failed' },
+  critical: { symbol: '✕', label: 'Cannot reach it' },
+  unknown: { symbol: '?', label: 'Unknown: no report from this node' },
+};
+
+export function nodesPage() {
+  return [
+    pageHeader('Nodes', `As seen by ${state.session.node}. During a network partition, the other side sees a different picture.`),
+    warnings(),
+    waitingHosts(),
+    h('div.card.nodes', table(['Node', 'Status', '~Replicas', '~CPUs', 'Memory', '~Disk', '~Version', ''], rows())),
+    state.nodes.length > 1 && connectivity(),
+  ];
+}
+
+/** Nodes often have the same warning, such as an open admission window. */
+function warnings() {
+  const texts = new Set(state.health.flatMap(item => item.health?.warnings ?? []));
+  return texts.size > 0 && h('div.card', [...texts].map(text => h('p.notice', capitalize(text))));
+}
+
+function rows() {
+  const replicas = Map.groupBy(state.apps.flatMap(replicasOf), replica => replica.node);
+  return sortedNodes().map(node => {
+    const health = healthOf(node)?.health;
+    return [
+      [h('b', node.id), node.id === state.session.node && h('span.tag', 'this view'), h('div.note', node.address?.replace(/:\d+$/, ''))],
+      [
+        status(nodeStatus(node)),
+        node.status !== 'alive' && h('div.note', 'Last seen ', ago(node.last_seen)),
+        health?.problems.map(text => h('div.note', text)),
+      ],
+      replicas.get(node.id)?.length ?? 0,
+      health?.cpus ?? '–',
+      meter('Memory', health?.memory_used, health?.memory_total),
+      meter('Disk', health?.disk_total - health?.disk_free, health?.disk_total),
+      health?.version ? [health.version.split(' ')[0], h('div.note', health.version.match(/\((.*)\)/)?.[1])] : '–',
+      can('admin') && maintenance(node),
+    ];
+  });
+}
+
+const maintenance = node => action(node.scheduling
+  ? {
+    label: 'Uncordon',
+    title: `Uncordon ${node.id}`,
+    text: 'The node can get new replicas again.',
+    url: path`/v1/nodes/${node.id}/uncordon`,
+    done: `${node.id} can get replicas again.`,
+  }
+  : {
+    label: 'Drain',
+    title: `Drain ${node.id}`,
+    text: 'Its replicas move to other nodes, and it gets no new ones. Replicas that are pinned or have volumes stay.',
+    url: path`/v1/nodes/${node.id}/drain`,
+    done: `${node.id} is draining.`,
+  });
+
+function waitingHosts() {
+  const rows = state.admission.map(host => [
+    h('b', host.name),
+    host.address,
+    action({
+      label: 'Admit',
+      title: `Admit ${host.name}`,
+      text: 'A node has full control of the cluster. To prove that this host is yours, enter the code from its log (journalctl -u stellar).',
+      url: path`/v1/admission/${host.name}`,
+      input: { label: 'Code', name: 'code', autocomplete: 'off' },
+      done: `Admitted ${host.name}.`,
+    }),
+  ]);
+  return rows.length > 0 && card(`${count(rows.length, 'host')} waiting to join`, null, table(['Host', 'Address', ''], rows));
+}
+
+function connectivity() {
+  const nodes = sortedNodes();
+  const mark = (tone, title) => h('span.link', { class: tone, role: 'img', 'aria-label': LINKS[tone].label, title }, LINKS[tone].symbol);
+  const rows = nodes.map(from => {
+    const health = healthOf(from)?.health;
+    const cells = nodes.map(({ id }) => {
+      if (id === from.id) return h('td');
+      const tone = !health ? 'unknown' : !health.peers?.includes(id) ? 'critical' : health.indirect_peers?.includes(id) ? 'warning' : 'ok';
+      return h('td', mark(tone, `${from.id} → ${id}: ${LINKS[tone].label}`));
+    });
+    return h('tr', h('th', { scope: 'row' }, from.id), cells);
+  });
+  return card('Connectivity', h('span.muted', 'Each row is what that node reports'),
+    h('div.scroll', { tabindex: 0, role: 'region', 'aria-label': 'Connectivity matrix' },
+      h('table.matrix', { class: nodes.length > 6 && 'dense' },
+        h('thead', h('tr', h('td'), nodes.map(node => h('th', { scope: 'col' }, h('span', node.id))))),
+        h('tbody', rows))),
+    h('footer.muted', Object.entries(LINKS).map(([tone, { symbol, label }]) =>
+      h('span.legend', h('span.link', { class: tone, 'aria-hidden': 'true' }, symbol), label))));
+}

@@ -1,0 +1,72 @@
+// The overview: whether everything is fine, and if not, what needs attention.
+
+import { isStale, load, path, readEvents, state } from './api.js';
+import { h } from './dom.js';
+import {
+  ago, alertRow, appLink, appStatus, card, count, empty, healthOf, meter, nodeStatus, replicasOf, sortedNodes,
+  squares, status, table, urls,
+} from './ui.js';
+
+/** The cluster's alerts, and what the nodes report about themselves. */
+export function problems() {
+  const ofNodes = state.health.flatMap(({ node, health }) => {
+    const texts = node.status === 'unreachable' ? ['its API does not respond'] : health?.problems ?? [];
+    return texts.map(text => ({ kind: 'node', severity: 'warning', summary: `${node.id}: ${text}` }));
+  });
+  const waiting = state.admission.map(host => ({ kind: 'node', severity: 'warning', summary: `${host.name} is waiting to join the cluster.` }));
+  const failed = Object.entries(state.failures).map(([list, message]) =>
+    ({ severity: 'warning', summary: `Cannot load the ${list}: ${message}`, hint: 'sctl cluster health' }));
+  return [...state.alerts.filter(alert => alert.severity !== 'info'), ...ofNodes, ...waiting, ...failed];
+}
+
+export function overview() {
+  return [summary(), apps(), h('div.columns', nodes(), activity())];
+}
+
+function summary() {
+  const all = problems();
+  const isStarting = state.alerts.some(alert => alert.severity === 'info') || state.apps.some(app => app.rollout);
+  const [tone, title] =
+    isStale() ? ['unknown', 'The current state is unknown']
+      : all.length ? [all[0].severity, `${count(all.length, 'problem')} ${all.length === 1 ? 'needs' : 'need'} attention`]
+        : isStarting ? ['info', 'Changes are in progress'] : ['ok', 'Everything is running'];
+  const up = state.nodes.filter(node => node.status === 'alive').length;
+  const replicas = state.apps.flatMap(replicasOf).length;
+  return h('section.card.summary',
+    h('div.headline', { class: tone },
+      h('span.beacon', h('span.dot')),
+      h('div',
+        h('h1', { tabindex: -1 }, title),
+        h('p.muted', `${up} of ${count(state.nodes.length, 'node')} up · ${count(state.apps.length, 'app')} · ${count(replicas, 'replica')}`))),
+    all.length > 0 && h('ul.rows', all.map(alertRow)));
+}
+
+function apps() {
+  const rows = state.apps.map(app =>
+    [h('b', appLink(app.name)), status(appStatus(app)), squares(replicasOf(app)), h('div.urls', urls(app))]);
+  return card('Apps', null, rows.length
+    ? table(['Name', 'Status', 'Replicas', '~URL'], rows)
+    : empty('No apps yet. Run ', h('code', 'sctl deploy'), ' in a directory with a compose file.'));
+}
+
+function nodes() {
+  const rows = sortedNodes().slice(0, 8).map(node => {
+    const health = healthOf(node)?.health;
+    return [h('b', node.id), status(nodeStatus(node)), meter('Memory', health?.memory_used, health?.memory_total)];
+  });
+  return card('Nodes', h('a', { href: '#/nodes' }, `All ${count(state.nodes.length, 'node')}`), table(['Name', 'Status', 'Memory'], rows));
+}
+
+function activity() {
+  // A login that is limited to some apps may not read the events of all.
+  if (state.session.apps.length) return null;
+  const url = path`/v1/events?last=${8}`;
+  async function read() {
+    const lines = [];
+    await readEvents(url, new AbortController().signal, (name, data) => name === 'lines' && lines.push(...data));
+    return lines.slice(-8).reverse();
+  }
+  const { value: events = [] } = load(url, { seconds: 30, live: true, read });
+  const rows = events.map(event => h('li', h('span.grow.clip', { title: event.text }, h('b', event.replica), ' ', event.text), h('span.muted', ago(event.time))));
+  return card('Recent activity', null, rows.length ? h('ul.rows.compact', rows) : empty('Nothing has happened yet.'));
+}

@@ -1,0 +1,31 @@
+// Single points of failure: what would stop or be lost if a node died.
+
+import { state } from './api.js';
+import { h } from './dom.js';
+import { appLink, card, empty, pageHeader, sortedNodes, status, table } from './ui.js';
+
+/** The worst first. Nothing here has failed yet, so nothing is red. */
+const EFFECTS = {
+  lost: { tone: 'warning', label: 'Data is lost' },
+  down: { tone: 'warning', label: 'Stays down' },
+  image: { tone: 'warning', label: 'Image is lost' },
+  stale: { tone: 'info', label: 'Recent writes are lost' },
+  interrupted: { tone: 'info', label: 'Is interrupted' },
+};
+
+export function risksPage() {
+  // Other images can be pulled from their registry again.
+  const images = state.images
+    .filter(image => image.name.startsWith('pushed.stellar/') && image.nodes.length === 1 && image.apps.length)
+    .map(image => ({ node: image.nodes[0], subject: image.name, effect: 'image', detail: 'It was pushed, and no other node has it.' }));
+  const order = Object.keys(EFFECTS);
+  const risks = [...state.risks, ...images].sort((a, b) => order.indexOf(a.effect) - order.indexOf(b.effect));
+  const cards = sortedNodes().filter(node => !['dead', 'left'].includes(node.status)).map(node => {
+    const rows = risks.filter(risk => risk.node === node.id).map(risk =>
+      [h('b', risk.effect === 'image' ? risk.subject : appLink(risk.subject)), status(EFFECTS[risk.effect]), h('span.muted', risk.detail)]);
+    return h('div.risks', card(`If ${node.id} dies`, null, rows.length
+      ? table(['Service, volume or image', 'Effect', '~Why'], rows)
+      : empty('No running service or data depends on this node alone.')));
+  });
+  return [pageHeader('Risks', 'What would stop or be lost if one node died. Backups outside the cluster are not counted.'), cards];
+}

@@ -1,0 +1,119 @@
+import ArgumentParser
+import StellarAPI
+import StellarRPC
+import SwiftProtobuf
+
+struct AlertsGroup: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "alerts",
+        abstract: "Get notified when a node, an app or a job fails.",
+        subcommands: [AlertsAdd.self, AlertsList.self, AlertsTest.self, AlertsRemove.self]
+    )
+}
+
+struct AlertsAdd: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "add",
+        abstract: "Send alerts to a webhook, Slack or ntfy.",
+        usage: "sctl [global options] alerts add <url> [--format <format>]",
+        discussion: """
+            An alert is sent when a problem has lasted 30 seconds, and again when it is resolved. A heartbeat URL gets \
+            a GET request every minute instead, so that another service can warn you if all nodes are down.
+
+            EXAMPLES:
+              sctl alerts add https://ntfy.sh/my-secret-topic
+              sctl alerts add https://hooks.slack.com/services/T000/B000/XXXX
+              sctl alerts add https://hc-ping.com/UUID --format heartbeat
+            """
+    )
+
+    enum Format: String, ExpressibleByArgument, CaseIterable {
+        case json, slack, ntfy, heartbeat
+    }
+
+    @Argument(help: "The receiver's URL. It is stored encrypted, and never shown again.") var url: String
+    @Option(help: "What to send. The default is slack for hooks.slack.com, ntfy for ntfy.* hosts, and otherwise json.")
+    var format: Format?
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let request = MonitorAddReceiverRequest.with {
+            $0.url = url
+            $0.format = format?.rawValue ?? ""
+        }
+        let receiver = try await withClient { try await $0.monitor.addReceiver(request) }
+        let text = "Added \(receiver.name) (\(receiver.format)). To try it, run: sctl alerts test \(receiver.name)"
+        report(receiver.name, "added", text.singleLine)
+    }
+}
+
+struct AlertsList: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "list",
+        abstract: "List the current alerts, and where they are sent.",
+        usage: "sctl [global options] alerts list"
+    )
+
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let response = try await withClient { try await $0.monitor.alerts() }
+        guard globals.output == .table else { return console.print(response.jsonText()) }
+        var alerts = Table(["SEVERITY", "ALERT", "SEE"], minimumWidth: 0)
+        for alert in response.alerts { alerts.add(alert.severity, alert.summary, alert.hint) }
+        var receivers = Table(["RECEIVER", "FORMAT", "LAST ERROR"], minimumWidth: 0)
+        for receiver in response.receivers {
+            receivers.add(receiver.name, receiver.format, receiver.error.isEmpty ? "-" : receiver.error)
+        }
+        console.print(response.alerts.isEmpty ? "No alerts.\n" : alerts.text)
+        console.writeOut(
+            response.receivers.isEmpty ? "No receivers. Add one with: sctl alerts add URL\n" : receivers.text
+        )
+    }
+}
+
+struct AlertsTest: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "test",
+        abstract: "Send a test notification.",
+        usage: "sctl [global options] alerts test [<receiver>]"
+    )
+
+    @Argument(help: "The receiver's name in 'alerts list' (default: all).") var receiver: String?
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        try await withClient { client in
+            let names = if let receiver { [receiver] } else { try await client.monitor.alerts().receivers.map(\.name) }
+            guard !names.isEmpty else {
+                throw Failure("there are no receivers; add one with: sctl alerts add URL", status: .notFound)
+            }
+            var failures: [String] = []
+            for name in names {
+                do {
+                    try await client.monitor.testReceiver(.with { $0.name = name })
+                    report(name, "sent", "Sent a test to \(name).".singleLine)
+                } catch let error as RPCError where error.code == .failedPrecondition {
+                    failures.append(error.message.singleLine)
+                }
+            }
+            guard failures.isEmpty else { throw Failure(failures, status: .failure) }
+        }
+    }
+}
+
+struct AlertsRemove: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "remove",
+        abstract: "Stop sending alerts to a receiver.",
+        usage: "sctl [global options] alerts remove <receiver>"
+    )
+
+    @Argument(help: "The receiver's name in 'alerts list'.") var receiver: String
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        try await withClient { try await $0.monitor.deleteReceiver(.with { $0.name = receiver }) }
+        report(receiver, "removed")
+    }
+}

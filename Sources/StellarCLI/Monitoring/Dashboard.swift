@@ -1,0 +1,133 @@
+import ArgumentParser
+import NIOCore
+import StellarAPI
+import StellarPlatform
+import StellarRPC
+import SwiftProtobuf
+import Synchronization
+
+struct Dashboard: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "dashboard",
+        abstract: "Open the web dashboard, logged in with your role.",
+        usage: "sctl [global options] dashboard [--port <port> | --link | --publish <host> | --unpublish]",
+        discussion: """
+            The page is served through a local tunnel until you press Ctrl-C, so the nodes need no extra open port. \
+            A login link works once, within five minutes. The session lasts 12 hours.
+
+            EXAMPLES:
+              sctl dashboard                                 Open it in a browser
+              sctl dashboard --publish stellar.example.com   Serve it over HTTPS from every node
+              sctl dashboard --link                          Print a login link for the published page
+            """
+    )
+
+    @Option(help: ArgumentHelp("The tunnel's local port (default: any free port).", valueName: "port"))
+    var port: UInt16?
+    @Flag(help: "Print the tunnel's link without opening a browser.") var noOpen = false
+    @Flag(help: "Print a login link for the published dashboard, and exit.") var link = false
+    @Option(help: ArgumentHelp("Serve the dashboard under this host name. Needs the role admin.", valueName: "host"))
+    var publish: String?
+    @Flag(help: "Stop serving it under a host name, and end the sessions there.") var unpublish = false
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func validate() throws {
+        guard [port != nil, link, publish != nil, unpublish].count(where: \.self) <= 1 else {
+            throw ValidationError("use only one of --port, --link, --publish and --unpublish")
+        }
+        if publish == "" { throw ValidationError("--publish needs a host name") }
+    }
+
+    func run() async throws {
+        if publish != nil || unpublish { return try await changeHost(to: publish ?? "") }
+        let login = try await withClient { try await $0.dashboard.createLink(.with { $0.published = link }) }
+        guard link else { return try await runTunnel(code: login.code) }
+        guard !login.url.isEmpty else {
+            throw Failure("the dashboard is not published; run: sctl dashboard --publish HOST", status: .notFound)
+        }
+        console.print("\(login.url)#login=\(login.code)")
+    }
+
+    private func changeHost(to host: String) async throws {
+        let response = try await withClient { try await $0.dashboard.publish(.with { $0.host = host }) }
+        guard !host.isEmpty else { return report("", "unpublished", "The dashboard is no longer published.") }
+        guard response.warning.isEmpty else {
+            throw Failure("the dashboard is published, but \(response.warning.singleLine)", status: .unavailable)
+        }
+        report(host, "published", "Published the dashboard at \(response.url)")
+        console.note("Point \(host) at your nodes in DNS. To get a login link, run: sctl dashboard --link")
+    }
+
+    private func runTunnel(code: String) async throws {
+        let (listener, connections) = try await ForwardedPort.listen(on: port ?? 0)
+        let url = "http://127.0.0.1:\(listener.localAddress?.port ?? 0)/#login=\(code)"
+        let tunnel = Tunnel()
+        async let _ = tunnel.serve(connections)
+        var isAnnounced = false
+        while true {
+            do {
+                // This uses the first node of the context that responds.
+                try await withClient(limit: Tunnel.responseLimit) { client in
+                    try await tunnel.use(client) {
+                        if isAnnounced { console.note("Reconnected.") } else { announce(url) }
+                        isAnnounced = true
+                    }
+                }
+            } catch {
+                let code = (error as? RPCError)?.code
+                guard isAnnounced, code != .unauthenticated, !Task.isCancelled else { throw error }
+                if tunnel.disconnect() { console.note("Lost the connection to the node. Reconnecting…") }
+                try await Task.sleep(for: .seconds(1))
+            }
+        }
+    }
+
+    private func announce(_ url: String) {
+        console.print(url)
+        console.note("The dashboard is at this link, which logs in one browser tab. Press Ctrl-C to stop.")
+        #if os(macOS)
+        let opener: String? = "open"
+        #else
+        let opener = (environmentVariable("DISPLAY") ?? environmentVariable("WAYLAND_DISPLAY")).map { _ in "xdg-open" }
+        #endif
+        guard let opener, !noOpen, console.isInteractive else { return }
+        // In the background, because xdg-open may not return until the browser exits.
+        _ = try? Program("sh").run(["-c", "\"$0\" \"$1\" &", opener, url], isQuiet: true)
+    }
+}
+
+/// Passes the browser's connections to the node that currently responds.
+private final class Tunnel: Sendable {
+    /// A node that takes longer to answer is considered lost.
+    static let responseLimit = Duration.seconds(5)
+
+    private let client = Mutex<StellarClient?>(nil)
+
+    /// Sends new connections to a node until it stops responding, and then throws.
+    func use(_ node: StellarClient, onConnect: () -> Void) async throws {
+        _ = try await node.version()
+        var unlimited = node
+        unlimited.options.timeout = nil
+        client.withLock { $0 = unlimited }
+        onConnect()
+        while true {
+            try await Task.sleep(for: .seconds(1))
+            _ = try await node.version()
+        }
+    }
+
+    /// Returns whether the tunnel was connected.
+    func disconnect() -> Bool { client.withLock { $0.take() != nil } }
+
+    /// A connection that cannot be forwarded is closed. The page then tries again.
+    func serve(_ connections: AsyncStream<ForwardedConnection>) async {
+        await withDiscardingTaskGroup { group in
+            for await connection in connections {
+                group.addTask {
+                    try? await self.client.withLock { $0 }?.dashboard.tunnel { try await connection.relay(through: $0) }
+                    connection.channel.close(promise: nil)
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,24 @@
+import ArgumentParser
+import StellarAPI
+import SwiftProtobuf
+
+struct Metrics: Verb {
+    static let configuration = CommandConfiguration.verb(
+        commandName: "metrics",
+        abstract: "Print a node's metrics in the Prometheus format.",
+        usage: "sctl [global options] metrics [--node <node>]",
+        discussion: "Prometheus can scrape the same text from https://NODE:9001/metrics. See Docs/Monitoring.md."
+    )
+
+    @Option(
+        help: ArgumentHelp("The node (default: the one that sctl connects to).", valueName: "node"),
+        completion: NameCompletion.nodes
+    )
+    var node: String?
+    @OptionGroup(title: "Global options") var globals: GlobalOptions
+
+    func run() async throws {
+        let response = try await withClient { try await $0.monitor.metrics(.with { $0.node = node ?? "" }) }
+        console.write(Array(response.text.utf8))
+    }
+}

@@ -1,0 +1,84 @@
+import FoundationEssentials
+import StellarAPI
+import StellarCore
+import StellarRuntime
+import StellarState
+
+/// Sends notifications to receivers over HTTP.
+protocol AlertTransport: Sendable {
+    /// - Throws: If the receiver does not answer with a 2xx status. The error does not contain the URL.
+    func send(_ request: HTTPRequest) async throws
+}
+
+/// Follows no redirects and refuses loopback and link-local addresses, so that a URL cannot reach the node's own services or
+/// its cloud metadata.
+struct CurlAlertTransport: AlertTransport {
+    private static let timeout = Duration.seconds(10)
+
+    let client = CurlClient(maximumTransfers: 2)
+
+    func send(_ request: HTTPRequest) async throws {
+        var request = request
+        request.allowsLocalAddresses = false
+        request.timeouts.total = Self.timeout
+        let status: Int
+        do {
+            status = try await client.withResponse(request) { head, _ in head.status }
+        } catch let failure as HTTPFailure {
+            let reason =
+                failure.kind == .localAddress
+                ? "loopback and link-local addresses are not allowed; use the host's network address"
+                : failure.message.replacing(request.url, with: "the URL")
+            throw ClusterError(.unavailable, reason)
+        }
+        guard (200..<300).contains(status) else {
+            throw ClusterError(.unavailable, "it answered with status \(status)")
+        }
+    }
+}
+
+extension AlertReceiver {
+    /// Longer lists are cut, because ntfy turns a message of over 4 KiB into an attachment.
+    private static let maximumLines = 15
+
+    /// The request that tells this receiver about `changes`.
+    ///
+    /// - Parameter node: The node that sends it.
+    func request(for changes: AlertTracker.Changes, from node: String) -> HTTPRequest {
+        func post(_ body: String, headers: [HTTPHeader]) -> HTTPRequest {
+            HTTPRequest(.post, url, headers: headers, body: Data(body.utf8))
+        }
+        func post(json: JSONNode) -> HTTPRequest {
+            post(json.text(indented: false), headers: [HTTPHeader("Content-Type", "application/json")])
+        }
+        let text = Self.text(of: changes, from: node)
+        switch format {
+        case .heartbeat: return HTTPRequest(.get, url)
+        case .json:
+            let alerts = [("firing", changes.firing), ("resolved", changes.resolved)].map { name, alerts in
+                (name, JSONNode(alerts.map(\.message).json))
+            }
+            return post(json: .dictionary([("node", .text(node)), ("text", .text(text))] + alerts))
+        case .slack:
+            // Slack reads <…> as a link or a mention.
+            let escaped = text.replacing("&", with: "&amp;").replacing("<", with: "&lt;").replacing(">", with: "&gt;")
+            return post(json: .dictionary([("text", .text(escaped))]))
+        case .ntfy:
+            let isUrgent = changes.firing.contains { $0.severity == .critical }
+            let headers = [
+                HTTPHeader("Content-Type", "text/plain; charset=utf-8"), HTTPHeader("Title", "Stellar"),
+                HTTPHeader("Priority", isUrgent ? "high" : "default"),
+                HTTPHeader("Tags", changes.firing.isEmpty ? "white_check_mark" : "warning"),
+            ]
+            return post(text, headers: headers)
+        }
+    }
+
+    private static func text(of changes: AlertTracker.Changes, from node: String) -> String {
+        let lines =
+            changes.firing.map { "\($0.severity.rawValue.uppercased()): \($0.summary) See: \($0.hint)" }
+            + changes.resolved.map { "RESOLVED (was: \($0.summary))" }
+        let rest = lines.count > maximumLines ? ["…and \(lines.count - maximumLines) more. See: sctl alerts list"] : []
+        return (lines.prefix(maximumLines) + rest + ["Sent by \(node)."]).joined(separator: "\n")
+    }
+}

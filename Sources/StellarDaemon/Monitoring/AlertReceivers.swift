@@ -1,0 +1,84 @@
+import StellarAPI
+import StellarRuntime
+import StellarState
+import StellarStore
+import SwiftProtobuf
+
+/// Adds, lists, tests and deletes the receivers of alerts.
+struct AlertReceivers: Sendable {
+    private static let maximumCount = 16
+    private static let maximumURLBytes = 2048
+
+    var store: any StorePort
+    var transport: any AlertTransport
+
+    var all: [MonitorReceiver] { store.rows(in: Tables.alertReceivers).map { message(for: $0.value, named: $0.key) } }
+
+    /// Adds a receiver, named after its URL's host.
+    func add(url: String, format: String) async throws -> MonitorReceiver {
+        try CurlClient.load()
+        guard url.utf8.count <= Self.maximumURLBytes, !url.utf8.contains(0), let host = URLParts(url)?.host else {
+            throw ClusterError(.invalidArgument, "invalid URL: it must start with https:// or http://")
+        }
+        guard !Loopback.contains(host) else {
+            throw ClusterError(
+                .invalidArgument,
+                "any node may send alerts, so use an address that all can reach, not \(host)"
+            )
+        }
+        let detected: AlertReceiver.Format =
+            host == "hooks.slack.com" ? .slack : host.hasPrefix("ntfy.") ? .ntfy : .json
+        guard let format = format.isEmpty ? detected : AlertReceiver.Format(rawValue: format) else {
+            throw ClusterError(.invalidArgument, "unknown format; use json, slack, ntfy or heartbeat")
+        }
+        let existing = store.rows(in: Tables.alertReceivers)
+        let names = (1...Self.maximumCount).map { $0 == 1 ? host : "\(host)_\($0)" }
+        let free = existing.count < Self.maximumCount ? names.first { !existing.map(\.key).contains($0) } : nil
+        guard let name = existing.first(where: { $0.value.url == url })?.key ?? free else {
+            throw ClusterError(.resourceExhausted, "there are already \(Self.maximumCount) receivers; remove one first")
+        }
+        let receiver = AlertReceiver(url: url, format: format)
+        try await store.write((name == free ? cleanup(of: name) : []) + [Tables.alertReceivers.put(receiver, at: name)])
+        return message(for: receiver, named: name)
+    }
+
+    func delete(_ name: String) async throws {
+        _ = try receiver(named: name)
+        try await store.write(cleanup(of: name) + [Tables.alertReceivers.delete(name)])
+    }
+
+    func test(_ name: String, from node: String) async throws {
+        let alert = Alert(
+            kind: "test",
+            subject: name,
+            severity: .info,
+            summary: "This is a test.",
+            hint: "sctl alerts list"
+        )
+        let request = try receiver(named: name).request(for: .init(firing: [alert]), from: node)
+        do { try await transport.send(request) } catch let error as ClusterError {
+            throw ClusterError(.failedPrecondition, "\(node) cannot deliver alerts to \(name): \(error.message)")
+        }
+    }
+
+    private func receiver(named name: String) throws -> AlertReceiver {
+        guard let receiver = store.get(name, from: Tables.alertReceivers) else {
+            throw ClusterError(.notFound, "there is no receiver \"\(name.prefix(100))\"; see: sctl alerts list")
+        }
+        return receiver
+    }
+
+    /// The writes that delete the delivery state of a receiver.
+    private func cleanup(of name: String) -> [StoreChange] {
+        let error = store.contains(name, in: Tables.deliveryErrors) ? [Tables.deliveryErrors.delete(name)] : []
+        return error + store.rows(in: Tables.sentAlerts, under: name).map { Tables.sentAlerts.delete($0.key) }
+    }
+
+    private func message(for receiver: AlertReceiver, named name: String) -> MonitorReceiver {
+        .with {
+            $0.name = name
+            $0.format = receiver.format.rawValue
+            $0.error = store.get(name, from: Tables.deliveryErrors) ?? ""
+        }
+    }
+}

@@ -1,0 +1,72 @@
+import StellarState
+
+/// Decides when an alert is sent and when it is resolved, so that a restart or a brief fault notifies nobody.
+struct AlertTracker: Sendable {
+    /// How long a problem must last before it is sent.
+    static let delay = Duration.seconds(30)
+    /// The same for a problem that normally ends by itself, such as a replica that is starting.
+    static let infoDelay = Duration.seconds(15 * 60)
+    /// How long a problem must be gone before it is resolved.
+    static let recovery = Duration.seconds(20)
+
+    struct Changes: Sendable, Equatable {
+        var firing: [Alert] = []
+        var resolved: [Alert] = []
+
+        var isEmpty: Bool { firing.isEmpty && resolved.isEmpty }
+    }
+
+    private struct Sighting {
+        var alert: Alert
+        var first: ContinuousClock.Instant
+        var last: ContinuousClock.Instant
+    }
+
+    /// The alerts that are current or were so within ``recovery``, by id.
+    private var sightings: [String: Sighting] = [:]
+    private var current: [String] = []
+    private let start: ContinuousClock.Instant
+    private var now: ContinuousClock.Instant
+
+    /// - Parameter now: When this node became the sender.
+    init(now: ContinuousClock.Instant) {
+        start = now
+        self.now = now
+    }
+
+    mutating func observe(_ alerts: [Alert], now: ContinuousClock.Instant) {
+        self.now = now
+        current = alerts.map(\.id)
+        for alert in alerts {
+            // A replica that was starting and then fails gets the full delay. A crash loop keeps its time when it varies.
+            let earlier = sightings[alert.id].flatMap {
+                $0.alert.severity == .info && alert.severity != .info ? nil : $0
+            }
+            sightings[alert.id] = Sighting(alert: alert, first: earlier?.first ?? now, last: now)
+        }
+        sightings = sightings.filter { now - $0.value.last < Self.recovery }
+    }
+
+    /// What to tell a receiver, given the alerts that it was sent and that have not been resolved.
+    func changes(since sent: [Alert]) -> Changes {
+        let severities = Dictionary(sent.map { ($0.id, $0.severity) }, uniquingKeysWith: max)
+        let firing = current.compactMap { sightings[$0] }.filter { sighting in
+            let delay = sighting.alert.severity == .info ? Self.infoDelay : Self.delay
+            return now - sighting.first >= delay
+                && severities[sighting.alert.id].map { $0 < sighting.alert.severity } ?? true
+        }
+        let resolved = now - start < Self.recovery ? [] : sent.filter { !isOngoing($0) }
+        return Changes(firing: firing.map(\.alert), resolved: resolved)
+    }
+
+    /// A problem that is now reported under another kind is not over.
+    private func isOngoing(_ alert: Alert) -> Bool {
+        let successor: String? =
+            switch alert.kind {
+            case Alert.nodeDown: "\(Alert.partition)/cluster"
+            case Alert.replicasMissing: "\(Alert.crashLoop)/\(alert.subject)"
+            default: nil
+            }
+        return sightings[alert.id] != nil || successor.map { sightings[$0] != nil } ?? false
+    }
+}

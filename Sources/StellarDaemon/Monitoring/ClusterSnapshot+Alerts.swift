@@ -1,0 +1,204 @@
+import StellarAPI
+import StellarCore
+import StellarState
+import SwiftProtobuf
+
+extension ClusterSnapshot {
+    /// How long the failure of a deploy or of an unscheduled job counts as current, in seconds.
+    private static let failureLifetime = day
+    /// How many seconds late a scheduled run may be.
+    private static let scheduleTolerance: Int64 = 120
+    private static let day: Int64 = 24 * 3600
+
+    /// The cluster's current problems, the most severe first.
+    var alerts: [Alert] {
+        let all =
+            nodeAlerts + diskAlerts + services.compactMap(alert) + failedDeploys.compactMap(alert)
+            + jobs.compactMap(alert) + volumeAlerts + certificateAlerts + receiverAlerts
+        return Alert.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity } }
+    }
+
+    /// A drained node is expected to go down.
+    private var lostNodes: [NodeState] { nodes.filter { !$0.isUp && !$0.isDraining } }
+
+    /// A node cannot tell a dead peer from an unreachable one. If it has lost several, and with them the majority, a
+    /// partition is the likelier cause.
+    private var isCutOff: Bool { lostNodes.count >= max(2, nodes.count(where: \.isUp)) }
+
+    private var nodeAlerts: [Alert] {
+        let down = lostNodes
+        guard !isCutOff else {
+            let upCount = nodes.count(where: \.isUp)
+            let names = down.prefix(10).map(\.name).joined(separator: ", ") + (down.count > 10 ? " and others" : "")
+            let summary =
+                "\(node) reaches only \(upCount) of \(nodes.count) nodes. The network is partitioned, or \(names) are down."
+            return [
+                Alert(
+                    kind: Alert.partition,
+                    subject: "cluster",
+                    severity: .critical,
+                    summary: summary,
+                    hint: "sctl cluster nodes"
+                )
+            ]
+        }
+        return down.map {
+            let state = $0.status == .left ? "has shut down or left the cluster" : "is down or unreachable"
+            return Alert(
+                kind: Alert.nodeDown,
+                subject: $0.name,
+                severity: .critical,
+                summary: "Node \($0.name) \(state).",
+                hint: "sctl cluster nodes"
+            )
+        }
+    }
+
+    private var diskAlerts: [Alert] {
+        nodes.compactMap { node in
+            guard let free = node.freeDiskPercent else { return nil }
+            return Alert(
+                kind: "disk_full",
+                subject: node.name,
+                severity: free < 3 ? .critical : .warning,
+                summary: "The disk of \(node.name) has \(free)% free space left.",
+                hint: "sctl images prune"
+            )
+        }
+    }
+
+    private func alert(_ service: ServiceState) -> Alert? {
+        let ready = service.count(.ready)
+        let wanted = service.replicas.count - service.count(.completed)
+        guard ready < wanted else { return nil }
+        let isStarting = ready + service.count(.starting) == wanted
+        let isCrashing = service.count(.crashing) > 0
+        let state = isStarting ? "is starting" : ready == 0 ? "is down" : "is degraded"
+        let counts = "\(ready) of \(wanted) \(wanted == 1 ? "replica" : "replicas")"
+        let summary =
+            if isCrashing {
+                "\(service.name) keeps crashing."
+            } else if isCutOff {
+                "\(node) reaches \(counts) of \(service.name)."
+            } else {
+                "\(service.name) \(state): \(counts) ready."
+            }
+        return Alert(
+            kind: isCrashing ? Alert.crashLoop : Alert.replicasMissing,
+            subject: service.name,
+            severity: isStarting ? .info : ready == 0 ? .critical : .warning,
+            summary: summary,
+            hint: "sctl why \(service.name)",
+            app: service.app
+        )
+    }
+
+    private func alert(_ deploy: FailedDeploy) -> Alert? {
+        guard deploy.time > now - Self.failureLifetime else { return nil }
+        let outcome = deploy.isPaused ? "its rollout is paused" : "was rolled back"
+        return Alert(
+            kind: "deploy_failed",
+            subject: deploy.app,
+            severity: .warning,
+            summary: "The last deploy of \(deploy.app) failed and \(outcome).",
+            hint: "sctl why \(deploy.app)",
+            app: deploy.app
+        )
+    }
+
+    private func alert(_ job: JobsJob) -> Alert? {
+        func alert(_ kind: String, summary: String, hint: String) -> Alert {
+            let app = String(job.name.prefix { $0 != "." })
+            return Alert(kind: kind, subject: job.name, severity: .warning, summary: summary, hint: hint, app: app)
+        }
+        guard !job.stopped else { return nil }
+        let isRunning = job.runs.first?.state == JobRun.State.running.rawValue
+        if job.hasNextRun, job.nextRun.seconds < now - Self.scheduleTolerance, !isRunning {
+            return alert("job_missed", summary: "The job \(job.name) missed a scheduled run.", hint: "sctl jobs list")
+        }
+        guard let last = job.runs.first(where: \.hasFinishedAt), last.state == JobRun.State.failed.rawValue,
+            !job.schedule.isEmpty || last.finishedAt.seconds > now - Self.failureLifetime
+        else { return nil }
+        return alert(
+            "job_failed",
+            summary: "The last run of the job \(job.name) failed.",
+            hint: "sctl jobs logs \(job.name)"
+        )
+    }
+
+    private var volumeAlerts: [Alert] {
+        volumes.compactMap { report, standby in
+            let name = "\(report.volume)"
+            func alert(_ kind: String, _ severity: Alert.Severity, summary: String) -> Alert {
+                let hint = "sctl volumes list \(name)"
+                return Alert(
+                    kind: kind,
+                    subject: name,
+                    severity: severity,
+                    summary: summary,
+                    hint: hint,
+                    app: report.volume.app
+                )
+            }
+            switch report.condition {
+            case .missing:
+                return alert("volume_unusable", .critical, summary: "Volume \(name) is missing from its disk.")
+            case .conflict:
+                return alert("volume_unusable", .critical, summary: "Volume \(name) has no single primary copy.")
+            default:
+                return report.standbyWarning(standby, now: now).map {
+                    alert("standby_overdue", .warning, summary: "V\($0.dropFirst()).")
+                }
+            }
+        }
+    }
+
+    private var certificateAlerts: [Alert] {
+        certificates.sorted { $0.key < $1.key }.compactMap { host, period in
+            let (left, lifetime) = (period.upperBound - now, period.upperBound - period.lowerBound)
+            // Caddy renews a certificate when a third of its lifetime is left, so renewal has been failing for a while.
+            guard left < min(14 * Self.day, lifetime / 6) else { return nil }
+            let days = left / Self.day
+            let time = left <= 0 ? "has expired" : days < 2 ? "expires within two days" : "expires in \(days) days"
+            return Alert(
+                kind: "certificate_expiring",
+                subject: host,
+                severity: days < 2 ? .critical : .warning,
+                summary: "The certificate of \(host) \(time).",
+                hint: "sctl proxy certs"
+            )
+        }
+    }
+
+    private var receiverAlerts: [Alert] {
+        failingReceivers.map {
+            Alert(
+                kind: Alert.deliveryFailed,
+                subject: $0,
+                severity: .warning,
+                summary: "Alerts cannot be delivered to \($0).",
+                hint: "sctl alerts list"
+            )
+        }
+    }
+}
+
+/// The kinds that the delivery of alerts has rules for.
+extension Alert {
+    static let nodeDown = "node_down"
+    static let partition = "partition"
+    static let replicasMissing = "replicas_missing"
+    static let crashLoop = "crash_loop"
+    static let deliveryFailed = "delivery_failed"
+
+    var message: MonitorAlert {
+        .with {
+            $0.kind = kind
+            $0.subject = subject
+            $0.severity = severity.rawValue
+            $0.summary = summary
+            $0.hint = hint
+            $0.app = app ?? ""
+        }
+    }
+}

@@ -1,0 +1,55 @@
+import StellarAPI
+import StellarCore
+import StellarState
+import SwiftProtobuf
+
+extension ClusterSnapshot {
+    /// What the failure of each node would stop or destroy.
+    var risks: [MonitorRisk] { services.compactMap(risk) + volumes.compactMap { risk($0.report) } }
+
+    /// A service is at risk if all of its running replicas are on one node.
+    private func risk(_ service: ServiceState) -> MonitorRisk? {
+        let homes = Set(service.replicas.filter { [.ready, .crashing].contains($0.condition) }.map(\.node))
+        guard homes.count == 1, let home = homes.first else { return nil }
+        let obstacle = obstacleToMoving(service.spec, from: home)
+        return .with {
+            $0.node = home
+            $0.subject = service.name
+            $0.effect = obstacle == nil ? "interrupted" : "down"
+            $0.detail =
+                obstacle.map { "It cannot move, because \($0)." }
+                ?? "It restarts after \(GoDuration.format(service.spec.lostAfter)) on another node, if one has room."
+        }
+    }
+
+    private func obstacleToMoving(_ service: Service, from home: String) -> String? {
+        let others = nodes.filter { $0.isUp && $0.name != home }
+        if let reason = service.reasonToStay { return reason }
+        if service.lostAfter == .zero { return "lost_after turns rescheduling off" }
+        if others.allSatisfy(\.isDraining) { return "there is no other node" }
+        return service.runsOnce && others.count * 2 <= nodes.count ? "it needs a majority of the nodes" : nil
+    }
+
+    private func risk(_ volume: VolumeReport) -> MonitorRisk? {
+        guard volume.primary?.hasData == true, let primary = volume.primary?.node else { return nil }
+        let up = Set(nodes.filter(\.isUp).map(\.name))
+        let copies = volume.copies.filter { up.contains($0.node) }
+        var risk = MonitorRisk()
+        risk.subject = "\(volume.volume)"
+        risk.effect = "lost"
+        guard up.contains(primary) else {
+            guard copies.count == 1 else { return nil }
+            risk.node = copies[0].node
+            risk.detail = "This is the only reachable copy, because \(primary) is down."
+            return risk
+        }
+        risk.node = primary
+        if let copy = copies.first {
+            risk.effect = "stale"
+            risk.detail = "You can promote \(VolumeReport.describe(copy, now: now))."
+        } else {
+            risk.detail = "No other live node has a copy. Give its service a standby copy, or back it up."
+        }
+        return risk
+    }
+}

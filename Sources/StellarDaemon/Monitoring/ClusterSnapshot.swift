@@ -1,0 +1,140 @@
+import StellarAPI
+import StellarCore
+import StellarState
+
+/// What this node knows about the cluster at one moment. Alerts, risks and metrics are pure functions of it.
+///
+/// It comes from gossip and the local store alone, so taking it causes no traffic.
+struct ClusterSnapshot: Sendable {
+    struct NodeState: Sendable {
+        var name: String
+        var status = NodeView.Status.alive
+        /// Whether this node can reach it. A suspect node still counts as up, and so does one whose daemon is restarting.
+        var isUp = true
+        var isDraining = false
+        /// Set only while the node is running out of disk space.
+        var freeDiskPercent: Int?
+    }
+
+    struct ReplicaState: Sendable {
+        enum Condition: Sendable {
+            case ready
+            /// It is being created, or waits for its dependencies or its first health check.
+            case starting
+            /// It exited successfully, and is not meant to restart.
+            case completed
+            case crashing
+            /// It failed or is unhealthy, or its node is down.
+            case unavailable
+        }
+
+        var node: String
+        var condition: Condition
+    }
+
+    struct ServiceState: Sendable {
+        var app: String
+        var spec: Service
+        var replicas: [ReplicaState]
+
+        var name: String { "\(app).\(spec.name)" }
+
+        func count(_ condition: ReplicaState.Condition) -> Int { replicas.count { $0.condition == condition } }
+    }
+
+    /// A deploy that did not succeed, and is still the app's latest.
+    struct FailedDeploy: Sendable {
+        var app: String
+        /// Whether its rollout waits for the user. Otherwise it was rolled back.
+        var isPaused = false
+        /// Seconds since 1970.
+        var time: Int64
+    }
+
+    /// This node's name.
+    var node: String
+    /// Seconds since 1970.
+    var now: Int64
+    var nodes: [NodeState] = []
+    /// Without jobs.
+    var services: [ServiceState] = []
+    var jobs: [JobsJob] = []
+    var failedDeploys: [FailedDeploy] = []
+    var volumes: [(report: VolumeReport, standby: StandbyPolicy?)] = []
+    /// When each host's certificate is valid, in seconds since 1970.
+    var certificates: [String: ClosedRange<Int64>] = [:]
+    /// The receivers that did not accept their last notification.
+    var failingReceivers: [String] = []
+}
+
+extension ClusterSnapshot {
+    /// - Parameter members: The gossip members, starting with this node.
+    init(members: [NodeView], cache: LiveAppCache, certificates: [String: ClosedRange<Int64>], now: Int64) {
+        let store = cache.store
+        self.init(node: members.first?.id ?? "", now: now, certificates: certificates)
+        // After a restart, gossip does not know the nodes that were already down.
+        let names = Set(members.filter { !$0.address.isEmpty }.map(\.id) + store.machines)
+        let views = names.sorted().map { name in members.first { $0.id == name } ?? .unknown(name) }
+        let up = Set(
+            members.filter { $0.isAvailable || $0.status == .left && $0.lastSeen < NodeView.leaveGrace }.map(\.id)
+        )
+        nodes = views.filter {
+            $0.isAvailable || !store.isForgotten($0.id) && !store.contains($0.id, in: Tables.removedNodes)
+        }
+        .map {
+            NodeState(
+                name: $0.id,
+                status: $0.status,
+                isUp: up.contains($0.id),
+                isDraining: store.schedule(of: $0.id) == .draining,
+                freeDiskPercent: $0.isUnfit ? 0 : store.get($0.id, from: Tables.lowDiskSpace)
+            )
+        }
+        let apps = cache.current.apps
+        for (_, desired) in apps.sorted(by: { $0.key < $1.key }) { add(desired, up: up, store: store) }
+        volumes = cache.volumeReports(nodes: members).map { ($0, apps[$0.volume.app]?.standby(of: $0.volume)) }
+        failingReceivers = store.keys(in: Tables.deliveryErrors).filter {
+            store.contains($0, in: Tables.alertReceivers)
+        }
+    }
+
+    private mutating func add(_ desired: DesiredApp, up: Set<String>, store: any StorePort) {
+        let app = desired.app.name
+        let placed = Dictionary(grouping: desired.assignment.entries, by: \.slot.service)
+        let runs = AppJobs(desired: desired, runs: store.jobRuns(of: app))
+        for spec in desired.services {
+            guard spec.job == nil else {
+                jobs.append(runs.message(for: spec.name, now: now))
+                continue
+            }
+            let replicas = (placed[spec.name] ?? []).map { id, node in
+                guard up.contains(node) else { return ReplicaState(node: node, condition: .unavailable) }
+                let isCrashing = store.get(node, from: Tables.crashLoops)?.contains("\(id)") == true
+                return ReplicaState(
+                    node: node,
+                    condition: isCrashing ? .crashing : .init(store.status(of: id, on: node))
+                )
+            }
+            services.append(ServiceState(app: app, spec: spec, replicas: replicas))
+        }
+        if let rollout = desired.rollout, rollout.state == .paused, !rollout.reason.isEmpty {
+            failedDeploys.append(FailedDeploy(app: app, isPaused: true, time: now))
+        } else if !desired.rollbackReason.isEmpty, !desired.isRollbackRequested {
+            let time = AppHistory(of: app, in: store).revisions.first?.time ?? 0
+            failedDeploys.append(FailedDeploy(app: app, time: time))
+        }
+    }
+}
+
+extension ClusterSnapshot.ReplicaState.Condition {
+    /// - Parameter status: nil if the replica's node has not reported it yet.
+    init(_ status: ReplicaStatus?) {
+        switch (status?.state, status?.health) {
+        case (.known(.running)?, .known(.unhealthy)?), (.known(.failed)?, _): self = .unavailable
+        case (.known(.running)?, .known(.starting)?): self = .starting
+        case (.known(.running)?, _): self = .ready
+        case (.known(.stopped)?, _): self = .completed
+        default: self = status?.restartsInARow == nil ? .starting : .unavailable
+        }
+    }
+}

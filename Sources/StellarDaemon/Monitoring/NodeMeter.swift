@@ -1,0 +1,119 @@
+import StellarAPI
+import StellarAgent
+import StellarCore
+import StellarRuntime
+import StellarState
+import StellarSystem
+import SwiftProtobuf
+
+/// Counts the requests in this node's access log, samples its containers, and reports their crash loops.
+actor NodeMeter {
+    /// Apps beyond this number have no history on this node.
+    private static let maximumApps = 100
+
+    private let agent: Reconciler
+    private let proxy: NodeProxy
+    /// containerd's namespace.
+    private let namespace: String
+    private let clock: HostClock
+    private let log: AccessLog
+
+    /// The requests since the daemon started, by app.
+    private var totals: [String: RequestCounts] = [:]
+    /// The requests since the last sample, by app.
+    private var recent: [String: RequestCounts] = [:]
+    private var histories: [String: MetricHistory] = [:]
+    private var crashLoops = CrashLoopDetector()
+    /// Each replica's CPU time at the last sample, in nanoseconds.
+    private var cpuTimes: [ContainerID: UInt64] = [:]
+
+    init(agent: Reconciler, proxy: NodeProxy, namespace: String, clock: HostClock) {
+        self.agent = agent
+        self.proxy = proxy
+        self.namespace = namespace
+        self.clock = clock
+        log = AccessLog(directory: proxy.parts.logDirectory)
+        log.skipToEnd()
+    }
+
+    /// The requests that this node's proxy has answered since the daemon started, by app.
+    func requests() async -> [String: RequestCounts] {
+        await readLog()
+        // A counter must be scraped at zero, or its first increase is lost.
+        return totals.merging(await proxy.routes.apps.map { ($0, RequestCounts()) }) { counted, _ in counted }
+    }
+
+    func history(_ request: MonitorHistoryRequest) -> MonitorHistoryResponse {
+        (histories[request.app] ?? MetricHistory()).response(for: request.range, now: clock.unixSeconds)
+    }
+
+    /// Runs until the task is cancelled.
+    func run() async throws {
+        var last = (slot: clock.unixSeconds / MetricHistory.sampleInterval, time: clock.now)
+        var isBusy = false
+        while true {
+            // Caddy rotates its log after about 25,000 requests, and a whole file must not pass between two reads.
+            let period: Int64 =
+                isBusy ? 1000 : await proxy.status == .unused ? 1000 * MetricHistory.sampleInterval : 5000
+            try await clock.sleep(for: .milliseconds(period - clock.unixMilliseconds % period + 10))
+            isBusy = await readLog() > 100
+            let slot = clock.unixSeconds / MetricHistory.sampleInterval
+            guard slot != last.slot else { continue }
+            await sample(seconds: max((clock.now - last.time) / .seconds(1), 1))
+            last = (slot, clock.now)
+        }
+    }
+
+    /// - Returns: The number of new lines.
+    @discardableResult
+    private func readLog() async -> Int {
+        let routes = await proxy.routes
+        let lines = log.readNewLines()
+        var byHost: [String: RequestCounts] = [:]
+        for line in lines {
+            guard let request = AccessLog.summary(of: line) else { continue }
+            byHost[request.host, default: RequestCounts()].add(status: request.status, seconds: request.seconds)
+        }
+        let apps = agent.cache.current.apps
+        for (host, counts) in byHost {
+            guard let app = routes.app(serving: AccessLog.hostName(of: host)), apps[app] != nil else { continue }
+            totals[app, default: RequestCounts()].add(counts)
+            recent[app, default: RequestCounts()].add(counts)
+        }
+        return lines.count
+    }
+
+    /// - Parameter seconds: The time since the last sample.
+    private func sample(seconds: Double) async {
+        let statuses = await agent.statuses
+        var points = exchange(&recent, with: [:]).mapValues { counts in
+            MonitorPoint.with {
+                $0.requests = Double(counts.total) / seconds
+                $0.errors = Double(counts.errors) / seconds
+                if counts.buckets.contains(where: { $0 > 0 }) { $0.latencyBuckets = counts.buckets }
+            }
+        }
+        let earlier = exchange(&cpuTimes, with: [:])
+        for (id, status) in statuses where status.state == .running {
+            guard let usage = ContainerCgroup(namespace: namespace, id: "\(id)").usage() else { continue }
+            cpuTimes[id] = usage.cpu
+            // A restarted container counts from zero again.
+            let used = earlier[id].map { usage.cpu >= $0 ? usage.cpu - $0 : usage.cpu } ?? 0
+            points[id.app, default: MonitorPoint()].cpu += Double(used) / 1e9 / seconds
+            points[id.app, default: MonitorPoint()].memory += Double(usage.memory)
+        }
+        let now = clock.unixSeconds
+        let apps = agent.cache.current.apps
+        totals = totals.filter { apps[$0.key] != nil }
+        histories = histories.filter { apps[$0.key] != nil && !$0.value.isIdle }
+        // Without these zeros, averages would cover only the samples in which something happened.
+        for app in histories.keys where points[app] == nil { points[app] = MonitorPoint() }
+        for (app, var point) in points where histories[app] != nil || histories.count < Self.maximumApps {
+            point.time = now
+            histories[app, default: MetricHistory()].add(point)
+        }
+        let crashing = crashLoops.update(statuses, now: now).map(\.description)
+        // The next sample tries again.
+        try? await agent.store.update(agent.node.id, in: Tables.crashLoops, to: crashing.isEmpty ? nil : crashing)
+    }
+}

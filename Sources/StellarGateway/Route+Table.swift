@@ -1,0 +1,292 @@
+import StellarAPI
+import StellarCore
+import StellarRPC
+import SwiftProtobuf
+
+extension Route {
+    /// The only path of the API that needs no token.
+    static let loginPath = "/v1/login"
+
+    static let all = appRoutes + clusterRoutes + actions + logRoutes + monitoringRoutes + sessionRoutes
+
+    private typealias Methods = StellarMethods
+
+    private static let appRoutes: [Route] = [
+        .json("GET", "/v1/apps", summary: "Lists the apps and their replicas.") { try await $0.apps() },
+        .json("GET", "/v1/apps/{name}", summary: "Returns an app with its definition.") { call in
+            let request = ApplicationGetRequest.with { $0.name = call["name"] }
+            return try await call.call(Methods.Application.get, request, returning: ApplicationGetResponse.self)
+                .application
+        },
+        .json("GET", "/v1/apps/{name}/history", summary: "Lists an app's versions, newest first.") { call in
+            let request = ApplicationHistoryRequest.with { $0.name = call["name"] }
+            return try await call.call(Methods.Application.history, request, returning: ApplicationHistoryResponse.self)
+                .versions
+        },
+        .json("GET", "/v1/apps/{name}/why", summary: "Explains the state of an app, service or replica.") { call in
+            let request = ApplicationWhyRequest.with { $0.name = call["name"] }
+            return try await call.call(Methods.Application.why, request, returning: ApplicationWhyResponse.self).lines
+        },
+        .json("GET", "/v1/jobs", summary: "Lists the jobs and their recent runs.") { try await $0.jobs() },
+        .json("GET", "/v1/volumes", summary: "Lists the volumes and their copies.") { try await $0.volumes() },
+        .json("GET", "/v1/images", summary: "Lists the images of all reachable nodes.") { try await $0.images() },
+    ]
+
+    private static let clusterRoutes: [Route] = [
+        .json("GET", "/v1/nodes", summary: "Lists the nodes with their health.") { try await $0.health() },
+        .json("GET", "/v1/cluster/nodes", summary: "Lists the nodes, in the format of the original Stellar.") { call in
+            JSONNode(object: ["nodes": try await call.nodes()])
+        },
+        .json("GET", "/v1/admission", summary: "Lists the hosts that wait to join. Needs the role admin.") {
+            try await $0.waitingHosts()
+        },
+        .json("GET", "/v1/proxy", summary: "Returns the status of this node's proxy.") { try await $0.proxy() },
+    ]
+
+    // MARK: Actions
+
+    private static let actions: [Route] = [
+        action(
+            "/v1/apps/{name}/scale",
+            summary: "Sets the number of replicas of a service. Needs the role deploy.",
+            parameters: [.init(name: "replicas", type: "integer", isRequired: true, summary: "The new number.")],
+            method: Methods.Application.scaleStream,
+            done: "scaled"
+        ) { call in
+            ApplicationScaleRequest.with {
+                $0.name = call["name"]
+                $0.replicas = UInt64(call["replicas"]) ?? 0
+            }
+        },
+        action(
+            "/v1/apps/{name}/restart",
+            summary: "Restarts an app, service or replica. Needs the role deploy.",
+            method: Methods.Application.restartStream,
+            done: "restarted"
+        ) { call in ApplicationRestartRequest.with { $0.name = call["name"] } },
+        action(
+            "/v1/apps/{name}/rollback",
+            summary: "Rolls an app back. Needs the role deploy.",
+            parameters: [.init(name: "version", summary: "A version's number or id. The default is the previous one.")],
+            method: Methods.Application.rollbackStream,
+            done: "rolled back"
+        ) { call in
+            ApplicationRollbackRequest.with {
+                $0.name = call["name"]
+                $0.version = call["version"]
+            }
+        },
+        .json("POST", "/v1/jobs/{name}/run", summary: "Starts a run of a job. Needs the role deploy.") { call in
+            let request = JobsStartRequest.with { $0.name = call["name"] }
+            return try await call.call(Methods.Jobs.start, request, returning: JobsRun.self)
+        },
+        schedule("drain", change: .drain, summary: "Starts moving a node's replicas away.", done: "draining"),
+        schedule("uncordon", change: .uncordon, summary: "Lets a node get replicas again.", done: "uncordoned"),
+        action(
+            "/v1/admission/{name}",
+            summary: "Admits a waiting host. Needs the role admin.",
+            parameters: [.init(name: "code", isRequired: true, summary: "The code in the host's log.")],
+            method: Methods.Access.admit,
+            done: "admitted"
+        ) { call in
+            AccessAdmitRequest.with {
+                $0.name = call["name"]
+                $0.code = call["code"]
+            }
+        },
+    ]
+
+    /// Creates a POST route that waits until its command has finished.
+    private static func action(
+        _ path: String,
+        summary: String,
+        parameters: [Parameter] = [],
+        method: RPCMethod,
+        done: String,
+        request: @escaping @Sendable (RouteCall) -> any Message
+    ) -> Route {
+        .json("POST", path, summary: summary, parameters: parameters) { call in
+            try await call.call(method, request(call), returning: Google_Protobuf_Empty.self)
+            return Outcome(name: call["name"], action: done)
+        }
+    }
+
+    private static func schedule(
+        _ verb: String,
+        change: ClusterScheduleRequest.Change,
+        summary: String,
+        done: String
+    ) -> Route {
+        let path = "/v1/nodes/{name}/\(verb)"
+        return action(path, summary: "\(summary) Needs the role admin.", method: Methods.Cluster.schedule, done: done) {
+            call in
+            ClusterScheduleRequest.with {
+                $0.node = call["name"]
+                $0.change = change
+            }
+        }
+    }
+
+    // MARK: Logs
+
+    private static let follow = Parameter(name: "follow", type: "boolean", summary: "Keeps sending new lines.")
+    private static let last = Parameter(
+        name: "last",
+        type: "integer",
+        summary: "The number of past lines of each replica. The default is 100."
+    )
+
+    private static let logRoutes: [Route] = [
+        .events(
+            "/v1/apps/{name}/logs",
+            summary: "Streams the output of an app, service or replica, as the events `lines` and `warning`.",
+            parameters: [last, follow]
+        ) { try await streamLog(Methods.Replicas.logs, $0, to: $1) },
+        .events(
+            "/v1/events",
+            summary: "Streams the cluster's events, in the same form as logs.",
+            parameters: [.init(name: "name", summary: "Only the events of this app."), last, follow]
+        ) { try await streamLog(Methods.Replicas.events, $0, to: $1) },
+        .events(
+            "/v1/jobs/{name}/logs",
+            summary: "Streams the output of a job's run, in the same form as logs.",
+            parameters: [.init(name: "run", type: "integer", summary: "The default is the latest run."), follow]
+        ) { call, send in
+            let request = JobsLogsRequest.with {
+                $0.name = call["name"]
+                $0.run = UInt32(call["run"]) ?? 0
+                $0.follow = call["follow"] == "true"
+            }
+            try await call.stream(Methods.Jobs.logs, request) { (response: JobsLogsResponse) in
+                try await sendLines(response.records, warning: response.warning, to: send)
+            }
+        },
+    ]
+
+    private static func streamLog(
+        _ method: RPCMethod,
+        _ call: RouteCall,
+        to send: @escaping GatewayResponse.Send
+    )
+        async throws
+    {
+        let request = ReplicaLogsRequest.with {
+            $0.names = call["name"].isEmpty ? [] : [call["name"]]
+            $0.last = UInt32(call["last"]) ?? 100
+            $0.follow = call["follow"] == "true"
+        }
+        try await call.stream(method, request) { (response: ReplicaLogsResponse) in
+            try await sendLines(response.records, warning: response.warning, to: send)
+        }
+    }
+
+    private static func sendLines(
+        _ records: [ReplicaLogRecord],
+        warning: String,
+        to send: GatewayResponse.Send
+    )
+        async throws
+    {
+        if !warning.isEmpty { try await send("warning", JSONNode(warning.json)) }
+        if !records.isEmpty { try await send("lines", JSONNode(records.json)) }
+    }
+
+    // MARK: Monitoring
+
+    private static let monitoringRoutes: [Route] = [
+        Route(method: "GET", path: "/metrics", summary: "Returns this node's Prometheus metrics.", content: .text) {
+            let text = try await $0.call(Methods.Monitor.metrics, returning: MonitorMetricsResponse.self).text
+            return GatewayResponse(body: .text(text, type: "text/plain; version=0.0.4; charset=utf-8"))
+        },
+        .json("GET", "/v1/metrics/targets", summary: "Lists the nodes for Prometheus's HTTP service discovery.") {
+            call in
+            try await call.nodes().compactMap { node -> JSONNode? in
+                guard case .tcp(let host, _) = RPCAddress(node.address) else { return nil }
+                let target = RPCAddress.tcp(host: host, port: call.gatewayPort).description
+                return JSONNode(object: ["targets": [target], "labels": ["node": node.id]])
+            }
+        },
+        .json(
+            "GET",
+            "/v1/apps/{name}/metrics",
+            summary: "Returns an app's recent CPU, memory, requests, errors and latency.",
+            parameters: [.init(name: "range", summary: "`hour` (the default) or `day`.")]
+        ) { call in
+            guard ["", "hour", "day"].contains(call["range"]) else {
+                throw RPCError(.invalidArgument, "range must be hour or day")
+            }
+            let request = MonitorHistoryRequest.with {
+                $0.app = call["name"]
+                $0.range = call["range"] == "day" ? .day : .hour
+            }
+            return try await call.call(Methods.Monitor.history, request, returning: MonitorHistoryResponse.self)
+        },
+        .json("GET", "/v1/alerts", summary: "Lists the current alerts and their receivers.") { try await $0.alerts() },
+        .json("GET", "/v1/risks", summary: "Lists what would stop or be lost if a node failed.") {
+            try await $0.risks()
+        },
+        .events(
+            "/v1/watch",
+            summary: "Streams the state of the cluster for the dashboard. Its format may change in any release.",
+            produce: Watch.run
+        ),
+    ]
+
+    private static let sessionRoutes: [Route] = [
+        .json("GET", "/v1/session", summary: "Returns the token's owner and the node that answers.") { $0.session },
+        .json("DELETE", "/v1/session", summary: "Ends a dashboard session.") { call in
+            try await call.backend.endSession(token: call.token)
+            return Outcome(name: call.owner.name, action: "logged out")
+        },
+        .json("GET", "/v1/openapi.json", summary: "Returns this description.") { _ in OpenAPI.document },
+    ]
+}
+
+/// The resources that both a route and ``Watch`` read.
+extension RouteCall {
+    private typealias Methods = StellarMethods
+
+    var session: JSONNode {
+        JSONNode(object: ["name": owner.name, "role": owner.role.rawValue, "apps": owner.apps, "node": backend.node])
+    }
+
+    func apps() async throws -> [ApplicationApp] {
+        try await call(Methods.Application.list, returning: ApplicationListResponse.self).applications
+    }
+
+    func jobs() async throws -> [JobsJob] { try await call(Methods.Jobs.list, returning: JobsListResponse.self).jobs }
+
+    func volumes() async throws -> [VolumeVolume] {
+        try await call(Methods.Volumes.list, returning: VolumeListResponse.self).volumes
+    }
+
+    func images() async throws -> [ImagesImage] {
+        try await call(Methods.Images.list, returning: ImagesListResponse.self).images
+    }
+
+    func nodes() async throws -> [ClusterNode] {
+        try await call(Methods.Cluster.nodes, returning: ClusterNodesResponse.self).nodes
+    }
+
+    func health() async throws -> [ClusterNodeHealth] {
+        try await call(Methods.Cluster.health, returning: ClusterHealthResponse.self).nodes.sorted {
+            $0.node.id < $1.node.id
+        }
+    }
+
+    func waitingHosts() async throws -> [AccessWaitingHost] {
+        try await call(Methods.Access.status, returning: AccessStatusResponse.self).waiting
+    }
+
+    func proxy() async throws -> ProxyStatusResponse {
+        try await call(Methods.Proxy.status, returning: ProxyStatusResponse.self)
+    }
+
+    func alerts() async throws -> MonitorAlertsResponse {
+        try await call(Methods.Monitor.alerts, returning: MonitorAlertsResponse.self)
+    }
+
+    func risks() async throws -> [MonitorRisk] {
+        try await call(Methods.Monitor.risks, returning: MonitorRisksResponse.self).risks
+    }
+}

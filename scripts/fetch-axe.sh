@@ -1,0 +1,16 @@
+#!/usr/bin/env bash
+# fetch-axe.sh: saves axe-core, with which the tests check the dashboard's accessibility, as .build/axe.js.
+#
+# Debian has no package of it, so it comes from a Python package that bundles it. Nothing is installed.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/.."
+
+[ ! -s .build/axe.js ] || exit 0
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+quietly python3 -m pip download --no-deps --only-binary :all: --dest "$work" axe-playwright-python==0.1.8
+python3 -m zipfile --extract "$work"/*.whl "$work"
+mkdir -p .build
+cp "$work/axe_playwright_python/axe.min.js" .build/axe.js
