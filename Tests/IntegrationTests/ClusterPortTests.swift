@@ -5,7 +5,7 @@ import Testing
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(10)))
 struct ClusterPortTests {
     @Test(arguments: [
-        (["--agent-port", "9001"], "ClusterAddress: ", "10.77.0.1:7946", "--bind-port"),
+        (["--agent-port", "9002"], "ClusterAddress: ", "10.77.0.1:7946", "--bind-port"),
         (["--bind-port", "7947"], "GRPCAddress: ", "10.77.0.1:9000", "--agent-port"),
     ])
     func aTakenPortIsNamedAndNothingIsMade(
