@@ -50,7 +50,10 @@ struct DashboardTests {
             try await nodes[0].sctl("deploy", "-f", nodes[0].file("shop.yaml", Self.app(version: 1, isReady: true)))
 
             let (tunnel, link) = try await startTunnel(on: laptop, grantedBy: nodes[0])
-            defer { tunnel.kill() }
+            defer {
+                tunnel.kill()
+                print("sctl dashboard printed:\n\((try? String(contentsOfFile: tunnel.log, encoding: .utf8)) ?? "")")
+            }
             try await Browser.with(on: laptop, hostRule: "MAP *.test \(nodes[1].address)") { browser in
                 try await logIn(browser, link: link)
                 try await watchRollout(browser, on: nodes[0])

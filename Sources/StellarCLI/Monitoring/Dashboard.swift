@@ -101,14 +101,16 @@ private final class Tunnel: Sendable {
     /// A node that takes longer to answer is considered lost.
     static let responseLimit = Duration.seconds(5)
 
-    private let client = Mutex<StellarClient?>(nil)
+    /// Takes the connections for the current node.
+    private let current = Mutex<AsyncStream<ForwardedConnection>.Continuation?>(nil)
 
-    /// Sends new connections to a node until it stops responding, and then throws.
+    /// Sends new connections to a node until it stops responding. Then it cancels them, so that closing the client does not
+    /// wait for their calls, and throws.
     func use(_ node: StellarClient, onConnect: () -> Void) async throws {
         _ = try await node.version()
-        var unlimited = node
-        unlimited.options.timeout = nil
-        client.withLock { $0 = unlimited }
+        let (connections, continuation) = AsyncStream.makeStream(of: ForwardedConnection.self)
+        async let _ = Self.forward(connections, through: StellarClient(node.rpc))
+        current.withLock { $0 = continuation }
         onConnect()
         while true {
             try await Task.sleep(for: .seconds(1))
@@ -117,14 +119,21 @@ private final class Tunnel: Sendable {
     }
 
     /// Returns whether the tunnel was connected.
-    func disconnect() -> Bool { client.withLock { $0.take() != nil } }
+    func disconnect() -> Bool { current.withLock { $0.take() != nil } }
 
     /// A connection that cannot be forwarded is closed. The page then tries again.
     func serve(_ connections: AsyncStream<ForwardedConnection>) async {
+        for await connection in connections {
+            if case .enqueued? = current.withLock({ $0 })?.yield(connection) { continue }
+            connection.channel.close(promise: nil)
+        }
+    }
+
+    private static func forward(_ connections: AsyncStream<ForwardedConnection>, through client: StellarClient) async {
         await withDiscardingTaskGroup { group in
             for await connection in connections {
                 group.addTask {
-                    try? await self.client.withLock { $0 }?.dashboard.tunnel { try await connection.relay(through: $0) }
+                    try? await client.dashboard.tunnel { try await connection.relay(through: $0) }
                     connection.channel.close(promise: nil)
                 }
             }

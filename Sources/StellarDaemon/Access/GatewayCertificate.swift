@@ -8,7 +8,7 @@ final class GatewayCertificate: Sendable {
     private let identity: NodeIdentity
     private let hosts: [String]
     /// The file with the certificate and its key.
-    private let path: String
+    let path: String
     /// The fingerprint of the CA that issued the current certificate.
     private let issuer = Mutex<[UInt8]?>(nil)
 

@@ -73,6 +73,7 @@ struct GatewayService: ServiceLifecycle.Service {
 
     private func serveTunnels() async {
         let path = context.configuration.gatewaySocketPath
+        defer { unlink(path) }
         await controller("cannot serve the dashboard").run {
             try await gateway.serve(at: .unix(path: path), logger: serverLogger) { chmod(path, 0o600) }
         }
@@ -106,6 +107,7 @@ struct GatewayService: ServiceLifecycle.Service {
             hosts: hosts,
             directory: context.configuration.stateDirectory
         )
+        defer { unlink(certificate.path) }
         async let _ = controller("cannot renew the gateway's certificate", interval: .seconds(60)).run(waitsFirst: true)
         {
             try certificate.update()
