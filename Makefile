@@ -1,4 +1,4 @@
-# The tasks of this project. `make help` lists them.
+# Development tasks. `make help` lists them.
 
 N ?= 3
 
@@ -9,29 +9,30 @@ endif
 export STELLAR_COMMIT
 
 .DEFAULT_GOAL := release
-.PHONY: help build release docker-build package test-vm demo demo-clean lab lab-clean test-unit test soak format lint docs bench generate sim sim-report
+.PHONY: help build release docker-build package test-vm demo demo-clean lab lab-clean test-unit test soak format lint docs reference bench generate sim sim-report
 
 help:
 	@echo 'make             builds release binaries in bin/ (also: make release)'
-	@echo 'make docker-build  does the same in a container; DOCKER=podman or DOCKER=buildah chooses another builder'
+	@echo 'make docker-build  does the same in a container; DOCKER=podman or DOCKER=buildah selects another builder'
 	@echo 'make package     builds a .deb and a tarball in dist/'
 	@echo 'make build       builds debug binaries in .build/debug'
-	@echo 'make demo        runs an app on this machine, from nothing (root)'
-	@echo 'make demo-clean  removes everything that make demo made'
-	@echo 'make lab         starts a cluster of N=3 hosts on this machine, for hands-on use (root)'
-	@echo 'make lab-clean   removes it'
+	@echo 'make demo        sets up one node on this machine and deploys an example app (root)'
+	@echo 'make demo-clean  removes the demo'
+	@echo 'make lab         starts a cluster of N=3 nodes on this machine, for manual testing (root)'
+	@echo 'make lab-clean   removes the lab'
 	@echo 'make test-unit   runs the unit tests, in about two minutes once built'
-	@echo 'make test        runs every test, on real containerd, CNI and registry (root)'
+	@echo 'make test        runs every test, in about 40 minutes (root)'
 	@echo 'make test-vm     tests installs, upgrades and reboots on two virtual machines (root)'
-	@echo 'make soak        runs the fault tests in their long form: SOAK=10 (minutes for each random one; root)'
-	@echo 'make bench       measures speed and size, as ratios against peers in the same run (root)'
-	@echo 'make sim         simulates clusters: SEEDS=1-1000 (without: new seeds), NODES=100 (of gossip and stores)'
-	@echo 'make sim-report  draws Docs/Gossip/*.svg'
+	@echo 'make soak        runs the long fault tests; SOAK=10 sets the minutes per randomized test (root)'
+	@echo 'make bench       runs the benchmarks (root)'
+	@echo 'make sim         runs simulations with new seeds, or SEEDS=1-1000; NODES=100 sets the gossip and store cluster size'
+	@echo 'make sim-report  regenerates the plots in Docs/Internals'
 	@echo 'make format      formats the Swift sources'
-	@echo 'make lint        checks format and house rules, changes nothing'
-	@echo 'make docs        builds the documentation for other programs (StellarCore, StellarAPI) in .build/docs'
-	@echo 'make generate    generates the Swift code of the .proto files'
-	@echo 'Each script of scripts/ and Benchmarks/ prints its usage with --help.'
+	@echo 'make lint        checks formatting and project rules'
+	@echo 'make docs        builds the library documentation (StellarCore, StellarAPI) in .build/docs'
+	@echo 'make reference   regenerates Docs/Reference and Docs/app.schema.json from the code'
+	@echo 'make generate    generates Swift code from the .proto files'
+	@echo 'Each script in scripts/ and Benchmarks/ prints its usage with --help.'
 
 build:
 	@scripts/packages.sh build
@@ -81,7 +82,7 @@ sim:
 	@scripts/daemon-sim.sh "$(SEEDS)" --volumes
 
 sim-report:
-	@scripts/gossip-sim.sh report Docs/Gossip
+	@scripts/gossip-sim.sh report Docs/Internals
 
 format:
 	@scripts/format.sh
@@ -92,6 +93,10 @@ lint:
 
 docs:
 	@scripts/docs.sh
+
+reference: build
+	@scripts/generate-schema.sh
+	@scripts/generate-reference.py
 
 generate:
 	@scripts/generate-protos.sh

@@ -2,13 +2,13 @@
 
 import PackageDescription
 
-/// Set by the project's own scripts (`scripts/lib.sh`). A warning that a later compiler has must not break programs that use us.
+/// Treats warnings as errors. Set by the project's scripts, so that new compiler warnings cannot break dependents.
 let isStrict = Context.environment["STELLAR_STRICT"] != nil
 
 /// The commit that `--version` reports. The Makefile sets it from `scripts/commit.sh`.
 let commit = Context.environment["STELLAR_COMMIT"] ?? ""
 
-// One list of settings for every Swift target: language mode 6, imports that say who may see them, no warnings.
+// Settings shared by all Swift targets.
 let swiftSettings: [SwiftSetting] =
     [
         .swiftLanguageMode(.v6),
@@ -17,7 +17,7 @@ let swiftSettings: [SwiftSetting] =
         .enableUpcomingFeature("MemberImportVisibility"),
     ] + (isStrict ? [.treatAllWarnings(as: .error)] : [])
 
-// Packages that would pull full Foundation (46 MB of ICU) into the binary have those traits switched off.
+// Traits that would link the full Foundation (46 MB of ICU) are disabled.
 let dependencies: [Package.Dependency] = [
     .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
     .package(url: "https://github.com/apple/swift-async-algorithms", from: "1.1.4"),
@@ -32,7 +32,7 @@ let dependencies: [Package.Dependency] = [
 ]
 
 let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
-// Only the deque: the whole of swift-collections would be half a megabyte in every binary.
+// Depend only on DequeModule. All of swift-collections would add 0.5 MB to every binary.
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
@@ -44,7 +44,7 @@ let nio: [Target.Dependency] = [
     .product(name: "NIOPosix", package: "swift-nio"),
 ]
 
-/// A C library of the distribution, found through pkg-config.
+/// Declares a system C library, found through pkg-config.
 func system(_ name: String, _ pkgConfig: String, apt: String) -> Target {
     .systemLibrary(name: name, pkgConfig: pkgConfig, providers: [.apt([apt])])
 }
@@ -63,7 +63,7 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String
 
 let package = Package(
     name: "stellar",
-    // For `sctl` and the libraries, and untested. The daemon needs Linux.
+    // Applies to `sctl` and the libraries, and is untested. The daemon requires Linux.
     platforms: [.macOS(.v26)],
     products: [
         .executable(name: "stellar", targets: ["stellar"]),
@@ -74,7 +74,7 @@ let package = Package(
         .library(name: "StellarCore", targets: ["StellarCore"]),
         .library(name: "StellarClient", targets: ["StellarAPI"]),
         .library(name: "StellarRPC", targets: ["StellarRPC"]),
-        // For the fuzz package: there is nothing in them that others see.
+        // Exported only for the fuzz package. These libraries have no public API.
         .library(name: "StellarDaemon", targets: ["StellarDaemon"]),
         .library(name: "StellarGateway", targets: ["StellarGateway"]),
         .library(name: "StellarState", targets: ["StellarState"]),
@@ -91,7 +91,7 @@ let package = Package(
     ],
     dependencies: dependencies,
     targets: [
-        // Executables: parse, wire, render.
+        // Executables.
         executable(
             "stellar",
             [
@@ -102,10 +102,10 @@ let package = Package(
         executable("sctl", ["StellarCLI"]),
         executable("stellar-simulator", ["StellarSimulator", argumentParser]),
         executable("stellar-log", ["StellarLogs"]),
-        // A bare node, for tests and measurements.
+        // A gossip simulator and a standalone gossip node, for tests and benchmarks.
         executable("gossip-sim", ["StellarGossip", "StellarStore", "StellarTestKit", argumentParser]),
         executable("gossip-node", ["StellarGossip", logging] + nio),
-        // The hosts of the tests, left up for people.
+        // Starts the test hosts and leaves them running for manual testing.
         executable("stellar-lab", ["StellarTestKit", argumentParser]),
 
         library(
@@ -124,7 +124,7 @@ let package = Package(
                 "StellarSystem", logging,
             ]
         ),
-        // The daemon joins the three engines below, which never import each other.
+        // The daemon connects the three engines below, which never import each other.
         library(
             "StellarDaemon",
             [
@@ -170,12 +170,12 @@ let package = Package(
         ),
         library("StellarNet", ["CStellarLinux", "StellarCore", "StellarSystem", logging] + nio),
         library("StellarGossip", ["COpenSSL", "StellarSystem", deque, logging] + nio),
-        // The replicated store, which is given its transport.
+        // The replicated store. Its transport is injected.
         library("StellarStore", ["StellarStorage", "StellarSystem", logging]),
         // Gossip and stores on simulated networks, disks and clocks.
         library("StellarSimulation", ["StellarGossip", "StellarStore", "StellarSystem"]),
 
-        // What they stand on.
+        // Supporting libraries.
         library(
             "StellarAPI",
             [
@@ -187,7 +187,7 @@ let package = Package(
         library("StellarRPCProtobuf", ["StellarRPC", protobuf] + nio),
         library("StellarRPC", ["CNghttp2", "COpenSSL", "StellarPlatform", deque, logging] + nio),
         library("StellarStorage", ["CSQLite", "StellarSystem"]),
-        // What containers print. Its program runs for each container, so it needs nothing else.
+        // Container log capture. A logger process runs for each container, so this target has no dependencies.
         library("StellarLogs"),
         library("StellarSystem", ["COpenSSL", "CStellarLinux", subprocess]),
         // Translates compose files into app files. Only the client uses it.
@@ -196,7 +196,7 @@ let package = Package(
         library("StellarCore"),
         library("StellarPlatform"),
 
-        // C: libraries of the distribution, and the few system calls that Swift cannot make.
+        // C targets: system libraries, and shims for system calls that Swift cannot make.
         system("CNghttp2", "libnghttp2", apt: "libnghttp2-dev"),
         system("COpenSSL", "openssl", apt: "libssl-dev"),
         system("CSeccomp", "libseccomp", apt: "libseccomp-dev"),
@@ -278,7 +278,7 @@ let package = Package(
                 "StellarTestKit", "StellarYAML", argumentParser, protobuf,
             ]
         ),
-        // The programs too, so that what the tests start is what was built with them.
+        // Depends on the executables too, so that the tests always run up-to-date binaries.
         tests(
             "IntegrationTests",
             [

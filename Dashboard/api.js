@@ -31,7 +31,7 @@ async function send(method, url, body, signal) {
   const headers = { Authorization: `Bearer ${storage.getItem('token')}` };
   const response = await fetch(url, { method, headers, signal, body: body && JSON.stringify(body) });
   if (response.ok) return response;
-  const error = await response.json().catch(() => ({ message: `The node answered with status ${response.status}.` }));
+  const error = await response.json().catch(() => ({ message: `The node responded with status ${response.status}.` }));
   throw Object.assign(new Error(error.message), { status: response.status });
 }
 
@@ -49,7 +49,7 @@ export async function logIn(code) {
 }
 
 export async function logOut() {
-  const failure = 'This browser has forgotten your session, but the node did not confirm that it has ended.';
+  const failure = 'You are logged out in this browser, but the node did not confirm that the session has ended.';
   forgetSession(await request('DELETE', '/v1/session').then(() => 'You have logged out.', () => failure));
 }
 

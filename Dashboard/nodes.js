@@ -54,7 +54,7 @@ const maintenance = node => action(node.scheduling
   ? {
     label: 'Uncordon',
     title: `Uncordon ${node.id}`,
-    text: 'The node can get new replicas again.',
+    text: 'New replicas can be scheduled on this node again.',
     url: path`/v1/nodes/${node.id}/uncordon`,
     done: `${node.id} can get replicas again.`,
   }
@@ -94,7 +94,7 @@ function connectivity() {
     });
     return h('tr', h('th', { scope: 'row' }, from.id), cells);
   });
-  return card('Connectivity', h('span.muted', 'Each row is what that node reports'),
+  return card('Connectivity', h('span.muted', 'Each row shows the view from that node'),
     h('div.scroll', { tabindex: 0, role: 'region', 'aria-label': 'Connectivity matrix' },
       h('table.matrix', { class: nodes.length > 6 && 'dense' },
         h('thead', h('tr', h('td'), nodes.map(node => h('th', { scope: 'col' }, h('span', node.id))))),

@@ -1,8 +1,7 @@
 #!/usr/bin/env bash
-# check-release.sh: type-checks each module as a whole, as the release build does, in a minute instead of ten.
-#
-# The debug build compiles files in groups. Which module a type of C belongs to depends on the imports of the files before, so a
-# file can be right there and wrong in the release. Needs a debug build. The targets of the fuzz package are checked, too.
+# check-release.sh: type-checks each module as a whole, as the release build does, in one minute instead of ten.
+# The debug build compiles files in batches, and the module that a C type belongs to depends on the imports of earlier
+# files. A file can therefore compile in debug and fail in release. Needs a debug build. Also checks the fuzz targets.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

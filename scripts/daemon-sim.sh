@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# daemon-sim.sh [SEEDS [--rollouts|--volumes]]: builds the release and simulates a cluster of whole daemons for each seed, on all processors.
-#
-# SEEDS are numbers and ranges: 7,9,100-200. Without them it takes 64 new ones. With --rollouts each seed has 20 short schedules of
-# rollouts, splits and kills. With --volumes it has 20 of volume commands, partitions, crashes and lost disks.
+# daemon-sim.sh [SEEDS [--rollouts|--volumes]]: simulates a cluster of daemons for each seed, using a release build and
+# all cores.
+# SEEDS is a list of numbers and ranges, such as 7,9,100-200 (default: 64 new seeds). With --rollouts, each seed runs 20
+# short schedules of rolling updates, network partitions and crashes. With --volumes, it runs 20 schedules of volume
+# commands, partitions, crashes and lost disks.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# demo-clean.sh: removes everything that `make demo` made: app, daemon, containers, network, image, registry, containerd, files
-# (`make demo-clean`). Works in any state of the demo, and twice. Installed packages and the build stay.
+# demo-clean.sh: removes the demo's app, daemon, containers, network, image, registry, containerd and files (`make
+# demo-clean`). Safe to run at any time. Keeps installed packages and the build.
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -113,7 +113,7 @@ kill_containers
 delete_network
 stop containerd
 stop registry
-# Empty folders at fixed paths, of the demo's containerd and of the shims.
+# Empty directories that the demo's containerd and the shims create at fixed paths.
 if [ -e "$demo/containerd.toml" ] && ! containerd_answers "$system_socket"; then
     rm -rf "/run/containerd/runc/$namespace"
     pgrep -f '^[^ ]*containerd-shim' > /dev/null || rm -rf /run/containerd/s

@@ -5,7 +5,7 @@
 #   /run/stellar-demo       sockets and network namespaces
 #
 # For the test of the demo: STELLAR_DEMO_NAME replaces `stellar-demo` in these two and in containerd. STELLAR_DEMO_BIN is a
-# folder with the programs, to use instead of building them.
+# directory with the binaries, to use instead of building them.
 
 namespace=${STELLAR_DEMO_NAME:-stellar-demo}
 prebuilt=${STELLAR_DEMO_BIN:-}
@@ -45,7 +45,7 @@ running() {
 lock_file=$run.lock
 lock() {
     exec 8> "$lock_file"
-    flock -n 8 || fail "another make demo or make demo-clean is running; wait until it ends"
+    flock -n 8 || fail "another make demo or make demo-clean is running; wait for it to finish"
 }
 
 # launch NAME COMMAND...: runs the command in the background, with its output in log/NAME. Ctrl-C does not end it.

@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# demo.sh: runs an app on this machine, from nothing (`make demo`). Installs missing packages, builds (unless Stellar's
-# package is installed), starts a registry (and containerd, unless it runs), and runs the commands of the README. Leaves the app
-# running; `make demo-clean` removes all of it.
-#
-# Can run again, also after it was interrupted: it uses what runs already, and replaces the daemon by the new build.
+# demo.sh: sets up one node on this machine and deploys example apps (`make demo`). Installs missing packages, builds
+# Stellar unless its package is installed, and starts a registry and, if needed, containerd. Leaves the apps running;
+# `make demo-clean` removes everything.
+# Safe to run again, even after an interruption: it reuses running services and replaces the daemon with the new build.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -25,13 +24,13 @@ check_machine() {
 # listeners PORT: `name (process id)` of each.
 listeners() { ss -Hltnp "sport = :$1" | sed -n 's/.*users:(("\([^"]*\)",pid=\([0-9]*\).*/\1 (process \2)/p' | sort -u; }
 
-# Fails if the port or the bridge belongs to something else than the demo.
+# Fails if the port or the bridge belongs to something other than the demo.
 check_free() {
     if running stellar > /dev/null; then return; fi
     local port=${api##*:}
     ! port_taken "$port" || fail "port $port is taken by $(listeners "$port" | grep . || echo 'another program'); stop it first"
     ! ip link show "$bridge" > /dev/null 2>&1 || [ -e "$demo/host/bridge" ] ||
-        fail "the bridge $bridge exists already; if a stellar runs on this machine, stop it, then run: ip link delete $bridge"
+        fail "the bridge $bridge already exists; if a stellar runs on this machine, stop it, then run: ip link delete $bridge"
 }
 
 get_programs() {
@@ -108,7 +107,7 @@ YAML
     echo "started a registry for the demo (127.0.0.1:$registry_port)"
 }
 
-# Makes the registry on loopback a mirror of docker.io, so that the README's image needs no internet. The directory has the
+# Makes the registry on loopback a mirror of docker.io, so that the example image needs no internet. The directory has the
 # form of containerd's certs.d; only the daemon uses it.
 provide_image() {
     # It has busybox, too.
@@ -122,7 +121,7 @@ server = "http://127.0.0.1:$registry_port"
 TOML
 }
 
-# free_port PORT...: the first that no program has, or that the demo's proxy has.
+# free_port PORT...: prints the first port that is free or used by the demo's proxy.
 free_port() {
     local port
     for port in "$@"; do
@@ -161,7 +160,7 @@ talk_to_redis() {
         redis-cli -h example.redis.stellar get greeting
 }
 
-# The proxy's own authority issues certificates for names such as hello.test.
+# The proxy's internal CA issues certificates for names such as hello.test.
 visit_page() {
     local authority="$demo/data/proxy/storage/pki/authorities/local/root.crt" port="" number
     [ "$https" = 443 ] || port=":$https"
@@ -172,7 +171,7 @@ visit_page() {
     done
 }
 
-# At a failure or Ctrl-C: prints how to go on, if the demo has made anything.
+# At a failure or Ctrl-C: prints the next steps, if the demo has created anything.
 stopped() {
     local status=$?
     [ $status != 0 ] && [ -d "$demo" ] || return 0

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# lab.sh up [NODES]: builds the programs (debug) and starts a cluster of several hosts on this machine, for hands-on use with
+# lab.sh up [NODES]: builds debug binaries and starts a multi-node cluster on this machine, for manual testing with
 # sctl (`make lab N=3`). Removes an earlier lab first.
 # lab.sh clean: removes the lab, whatever state it is in (`make lab-clean`).
 #
-# LAB_FLAGS: flags of every `stellar server`
+# LAB_FLAGS: extra flags for every `stellar server`
 # LAB_CONTAINERD: each (one containerd per host, the default), shared or none
-# STELLAR_PROGRAMS: a folder with stellar and sctl, to use instead of the debug build
+# STELLAR_PROGRAMS: a directory with stellar and sctl, to use instead of the debug build
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -17,7 +17,7 @@ fail() { echo "lab: $*" >&2; exit 1; }
 
 # One at a time: two would remove each other's hosts.
 exec 8> /run/stellar-lab.lock
-flock -n 8 || fail "another make lab or make lab-clean is running; wait until it ends"
+flock -n 8 || fail "another make lab or make lab-clean is running; wait for it to finish"
 
 case ${1:-} in
     up)

@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
-# leftovers.sh SOCKET NAMESPACE DATA_DIR STATE_DIR [BRIDGE]: lists everything on this host that a daemon could leave behind,
-# one thing a line, sorted. Run it before and after, and compare: `diff before after` is empty if nothing leaked.
-#
-# Images and their content stay on purpose (they are the cache for the next create) and are not listed; unfinished downloads
-# and leases are. The bridge, the nameserver and the service addresses belong to the node and are not listed. Routes, tunnels
-# and firewall rules are listed; they stay the same while the cluster has the same nodes.
+# leftovers.sh SOCKET NAMESPACE DATA_DIR STATE_DIR [BRIDGE]: prints a sorted list of the host resources that a daemon
+# could leak. Run it before and after an operation; `diff before after` is empty if nothing leaked.
+# Cached images, the bridge, the nameserver and service addresses are not listed. Unfinished downloads and leases are.
+# So are routes, tunnels and firewall rules, which stay the same while the cluster has the same nodes.
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

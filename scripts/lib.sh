@@ -2,7 +2,7 @@
 
 # A warning of the compiler is an error here (Package.swift).
 export STELLAR_STRICT=1
-# Of the debug build of all scripts. Only debuggers need the debug information; a backtrace has the names without.
+# Debug build flags for all scripts. Backtraces have symbol names even without debug information.
 lean_build=(-debug-info-format none)
 
 # help_if_requested "$@": on -h or --help, wherever it is, prints the comment at the top of the calling script and exits with

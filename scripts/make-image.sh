@@ -3,7 +3,7 @@
 #
 #   scripts/make-image.sh 127.0.0.1:5000/redis:latest
 #
-# The image has the program, its libraries, a busybox shell and users. It needs no internet and no other image.
+# The image contains the binary, its libraries, a busybox shell and users. It needs no internet and no other image.
 # Needs redis-server, busybox-static, tar, gzip, sha256sum and curl. A registry on loopback is reached without TLS, any other
 # with TLS. REGISTRY_USER="name:password" sends credentials.
 set -euo pipefail

@@ -1,21 +1,13 @@
 #!/usr/bin/env python3
 """man-page.py BINARY: prints a man page with the --help text of a program and of all its subcommands."""
 import os
-import re
-import subprocess
 import sys
+
+from help_pages import pages
 
 
 def escape(text):
     return "\n".join("\\&" + line for line in text.replace("\\", "\\e").replace("-", "\\-").splitlines())
-
-
-def pages(binary, path):
-    text = subprocess.run([binary, *path, "--help"], capture_output=True, text=True, check=True).stdout
-    yield path, text
-    for section in re.findall(r"^[A-Z ]*COMMANDS:\n((?:  .*\n)+)", text, re.MULTILINE):
-        for name in re.findall(r"^  ([a-z][a-z-]*)", section, re.MULTILINE):
-            yield from pages(binary, path + [name])
 
 
 if len(sys.argv) != 2 or sys.argv[1] in ("-h", "--help"):
@@ -23,7 +15,7 @@ if len(sys.argv) != 2 or sys.argv[1] in ("-h", "--help"):
     sys.exit(0 if len(sys.argv) == 2 else 1)
 name = os.path.basename(sys.argv[1])
 print(f'.TH {name.upper()} 1 "" Stellar')
-for path, text in pages(sys.argv[1], []):
+for path, text in pages(sys.argv[1]):
     if not path:
         summary = " ".join(text.removeprefix("OVERVIEW: ").split("\n\n")[0].split())
         print(f".SH NAME\n{name} \\- {summary}")

@@ -16,7 +16,7 @@ unit="curl iproute2 openssl procps python3 rsync tzdata zstd"
 run="ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 procps rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry nftables redis-server redis-tools"
 package="binutils dpkg-dev python3"
-test="$demo $package buildah chromium chromium-driver e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn ldnsutils libnss3-tools lintian musl-tools
+test="$demo $package buildah chromium chromium-driver e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq ldnsutils libnss3-tools lintian musl-tools
     libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql prometheus python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pip python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd
     wireguard-go wireguard-tools zsh zstd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils

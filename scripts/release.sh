@@ -11,7 +11,7 @@ scripts/packages.sh build
 scripts/swift-version.sh
 export STELLAR_COMMIT=${STELLAR_COMMIT:-$(scripts/commit.sh)}
 # libstdc++ (Swift's runtime is written in C++) is linked in, too: loading and relocating it would take a sixth of the time
-# that sctl needs to start. The linker searches a folder first that has only this library.
+# that sctl needs to start. The linker first searches a directory that contains only this library.
 static=$PWD/.build-release-static
 mkdir -p "$static"
 libstdcxx=$(printf '%s\n' /usr/lib/gcc/*/*/libstdc++.a | sort -V | tail -n 1)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# soak.sh [MINUTES [FILTER]]: runs the fault tests (Tests/IntegrationTests) in their long form, one after the other, and those of
-# hostile clients, with the programs of the release build. Each random test runs for MINUTES (10). FILTER is a regular
-# expression for `swift test --filter`; without it, all of these run. The output has the seed of each test.
+# soak.sh [MINUTES [FILTER]]: runs the long versions of the fault tests and the hostile client tests, one at a time,
+# with release binaries. Each randomized test runs for MINUTES (10) and prints its seed. FILTER is a regular expression
+# for `swift test --filter`.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

@@ -1,9 +1,7 @@
 #!/usr/bin/env bash
-# test-demo.sh [FOLDER]: tests the demo with the programs of the folder (.build/debug): checks its output, runs it again, kills
-# its daemon, cleans up, and compares the host with its state before.
-#
-# Runs in namespaces of its own (network, processes, mounts) and under a name of its own: it neither sees nor touches a demo or
-# a daemon of this machine.
+# test-demo.sh [DIRECTORY]: tests the demo with the binaries in DIRECTORY (.build/debug). Checks its output, runs it
+# again, kills its daemon, cleans up, and checks that the host is unchanged.
+# Uses separate network, PID and mount namespaces, so it does not affect a demo or daemon on this machine.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -12,7 +10,7 @@ cd "$(dirname "$0")/.."
 
 if [ "${1:-}" != --inside ]; then
     export STELLAR_DEMO_NAME=stellar-demo-test-$$ STELLAR_DEMO_BIN=${1:-.build/debug}
-    # An interrupted run leaves this folder; its processes and mounts end with the namespaces.
+    # An interrupted run leaves this directory; its processes and mounts end with the namespaces.
     trap 'rm -rf "/var/lib/$STELLAR_DEMO_NAME"' EXIT
     unshare --net --mount --propagation private --pid --fork --kill-child --mount-proc "$0" --inside
     exit

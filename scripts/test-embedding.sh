@@ -30,7 +30,7 @@ for document in Sources/StellarCore/StellarCore.docc/*.md README.md; do
     done <<< "$blocks"
 done
 
-# A build folder of its own: two packages cannot share one.
+# A separate build directory: two packages cannot share one.
 build=.build-embedding
 swift build "${lean_build[@]}" --package-path Examples/Embedding --scratch-path $build
 
@@ -57,9 +57,9 @@ ctr-00: keep example.redis.0
 ctr-01: create example.redis.1
 ctr-02: create example.redis.2" Embedding ../example.conf
 
-expect "a file with three mistakes" 1 'broken.conf:7:13: services[0].instances: is not a field of a service; use "replicas"
-broken.conf:10:21: services[1].name: "Web" is not a DNS label (a-z, 0-9 and - inside); did you mean "web"?
-broken.conf:13:64: services[1].endpoints[0].port: 70000 is not a port (1-65535)' Embedding broken.conf
+expect "a file with three mistakes" 1 'broken.conf:7:13: services[0].instances: unknown field in a service; use "replicas"
+broken.conf:10:21: services[1].name: invalid name "Web": use a-z, 0-9 and hyphens, and do not start or end with a hyphen; did you mean "web"?
+broken.conf:13:64: services[1].endpoints[0].port: invalid value 70000: expected a port (1-65535)' Embedding broken.conf
 
 expect "a missing file" 1 "cannot open missing.conf: No such file or directory" Embedding missing.conf
 

@@ -14,7 +14,7 @@ tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing -
 suites=$("${tests[@]}" --list-tests | sed -nE 's/^IntegrationTests\.([A-Za-z0-9_]+).*/\1/p' | sort -u)
 [ -n "$suites" ] || { echo "error: there are no integration tests" >&2; exit 1; }
 # Long suites go first, so that all workers finish at about the same time.
-long='Fault|Proxy|Database|Deploy|Shop|Tutorial|Port|Ending|Certificate|Attack|Healing|Volume|ImageBuild|Dashboard|Monitoring'
+long='Fault|Proxy|Database|Deploy|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Volume|ImageBuild|Dashboard|Monitoring'
 # Swift Testing's exit status if the arguments leave no test to run.
 no_tests=69
 

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# test.sh [ARGUMENT...]: runs every check and every test, on real parts (`make test`). Passes its arguments to each run of
+# test.sh [ARGUMENT...]: runs all checks and tests, using real containerd (`make test`). Passes its arguments to each run of
 # tests, for instance `--skip TLSTests`.
 #
 # Needs root (network namespaces, containerd). STELLAR_REQUIRE lists the capabilities that must be there: a suite fails
 # without one of them instead of being skipped. Unless it is set, the list has all of them.
 #
-# The proxy tests and the README's examples also run with the newest Caddy, containerd and CNI plugins, and the compose
+# The proxy and compatibility tests also run with the newest Caddy, containerd and CNI plugins, and the compose
 # loader is compared with Docker Compose. If those programs cannot be downloaded, that run is skipped, or fails with
 # STELLAR_REQUIRE_NEWEST=1.
 #
@@ -137,13 +137,13 @@ beside=(nice -n 19)
 # package, and one that reads it half written finds no tests.
 export NO_COLOR=1
 tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel)
-with_newest='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder|NewestPrograms|Readme)Tests|^StellarDaemonTests\.ProxyConfigurationTests'
+with_newest='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder|NewestPrograms|Compatibility)Tests|^StellarDaemonTests\.ProxyConfigurationTests'
 with_newest+='|^StellarComposeTests\.ComposeOracleTests'
 # The run with the newest programs takes turns with the first worker.
 in_turn=(flock --close "$newest")
 integration=()
 if $has_newest; then
-    begin 60 "integration tests: proxy and README, with the newest programs" \
+    begin 60 "integration tests: proxy and compatibility, with the newest programs" \
         "${in_turn[@]}" env STELLAR_NEWEST="$newest" PATH="$newest/usr/bin:$PATH" \
         "${in_own_network[@]}" "${tests[@]}" --filter "$with_newest" "$@" || true
     integration+=("$id" "$log" "$limit" "$what")
@@ -157,7 +157,7 @@ for worker in 1 2 3 4 5; do
     integration+=("$id" "$log" "$limit" "$what")
     in_turn=()
 done
-# A set then has the same order in each run, so that a seed gives the same run (Docs/Testing.md).
+# A set then has the same order in each run, so that a seed gives the same run (Docs/Internals/Testing.md).
 begin 60 "simulations" "${beside[@]}" env SWIFT_DETERMINISTIC_HASHING=1 "${tests[@]}" --filter '^SimulationTests\.' "$@" || true
 simulations=("$id" "$log" "$limit" "$what")
 stage 20 "format" "${beside[@]}" scripts/format.sh --lint || true
@@ -165,6 +165,7 @@ stage 20 "house rules" "${beside[@]}" scripts/tidy.sh || true
 stage 20 "the embedding example" "${beside[@]}" scripts/test-embedding.sh || true
 stage 30 "types, as the release build checks them" "${beside[@]}" scripts/check-release.sh || true
 stage 20 "documentation" "${beside[@]}" scripts/docs.sh || true
+stage 10 "reference documentation" "${beside[@]}" scripts/generate-reference.py --check || true
 for ((i = 0; i < ${#integration[@]}; i += 4)); do finish "${integration[@]:i:4}" || true; done
 # Last, as some measure time: beside all others they would not get the processors in time. Those with other implementations of
 # gossip mostly wait for failures to be detected.

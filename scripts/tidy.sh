@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# tidy.sh: checks the house rules that the compiler and the formatter do not know. Prints every breach; exits with 1 if there
-# is one.
+# tidy.sh: checks the project rules that the compiler and formatter do not. Prints each violation, and exits with status
+# 1 if there are any.
 set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -20,15 +20,15 @@ mapfile -t swift < <(git ls-files '*.swift' | grep -v /Generated/)
 grep -nE '^(public |package |internal |@preconcurrency |@_exported )*import Foundation$' "${swift[@]}" |
     breach 'full Foundation puts 46 MB of ICU into the binary; import FoundationEssentials'
 grep -nE 'try!|fatalError\(|preconditionFailure\(|nonisolated\(unsafe\)|@unchecked Sendable|[^a-z]as! ' "${sources[@]}" |
-    grep -v '// why:' | breach 'traps and unchecked spots say why, beside them ("// why: …")'
+    grep -v '// why:' | breach 'justify each trap or unchecked construct on the same line ("// why: …")'
 grep -nE 'TODO|FIXME|\bXXX\b|HACK' "${swift[@]}" | breach 'finish it, or describe it in an issue'
 grep -nE '(contents\(atPath|Data\(contentsOf|contentsOfFile).*"/(proc|sys)/' "${swift[@]}" |
-    breach 'FoundationEssentials reads 4 KiB of what the kernel makes up; ProcFile of StellarSystem reads all of it'
+    breach 'FoundationEssentials reads only 4 KiB of /proc and /sys files; use ProcFile from StellarSystem'
 grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Agent,Daemon,Net,Runtime,State} |
     breach 'a combining mark hides a slash from these; use pathParts or hasSlash of StellarCore'
 mapfile -t tests < <(git ls-files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |
-    breach 'no test depends on how fast the machine is (Docs/Testing.md); leave the limit to eventually, or make it long'
+    breach 'tests must not depend on machine speed (Docs/Internals/Testing.md); use the default timeout, or a long one'
 wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines"}' |
     breach 'no source file over 700 lines'
 
@@ -41,15 +41,15 @@ imports StellarCore '[A-Z][A-Za-z]*' | grep -vE 'import (FoundationEssentials|Gl
 imports StellarCore 'Dispatch' | breach 'StellarCore does no I/O'
 
 git ls-files 'Sources/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
-    grep -v 'func node(_ view: NodeView)' | breach 'Apps use AppNode for this node as for any other'
+    grep -v 'func node(_ view: NodeView)' | breach 'do not special-case the local node in Apps; use AppNode'
 
-# Some folders import StellarRPC for its streams, its client or its certificates.
+# Some directories import StellarRPC for its streams, its client or its certificates.
 edge='/(API|Access|Cluster|Startup|Errors)/|/RemoteNode.swift'
 mapfile -t domain < <(git ls-files 'Sources/StellarDaemon/*.swift' | grep -vE "$edge")
 grep -nE '\bRPCError\b' "${domain[@]}" |
-    breach 'a domain throws a DaemonError of its own; RPCError belongs to the edge (API, Access, Cluster, Startup, RemoteNode)'
+    breach 'throw a DaemonError here; only API, Access, Cluster, Startup and RemoteNode may use RPCError'
 printf '%s\n' "${domain[@]}" | grep -vE '/(Replicas|Volumes|Images|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
-    xargs grep -nE '^import StellarRPC$' | breach 'this part of the daemon makes and serves no calls; it does not import StellarRPC'
+    xargs grep -nE '^import StellarRPC$' | breach 'this part of the daemon must not import StellarRPC'
 
 # Rules that need a parser are a small Swift program; it is built when its sources changed.
 tool=.build/tidy

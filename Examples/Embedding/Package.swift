@@ -5,7 +5,7 @@ import PackageDescription
 let stellar: [Target.Dependency] = [.product(name: "StellarCore", package: "stellar")]
 let settings: [SwiftSetting] = [.swiftLanguageMode(.v6), .treatAllWarnings(as: .error)]
 
-// A program outside this repository has the repository's URL here instead of a path.
+// In your own package, depend on the repository's URL instead of a local path.
 let package = Package(
     name: "Embedding",
     dependencies: [.package(name: "stellar", path: "../..")],

@@ -2,9 +2,9 @@ import NIOCore
 import StellarPlatform
 import StellarRPC
 
-/// The descriptors of the API, for the gRPC reflection service.
+/// The API's protobuf descriptors, for the gRPC reflection service.
 public enum StellarAPIDescriptors {
-    /// Serialized FileDescriptorProtos of all services of the API and of the standard gRPC services, with their
+    /// The serialized `FileDescriptorProto` messages for the Stellar services, the standard gRPC services, and their
     /// imports.
     public static let files: [[UInt8]] = {
         guard let bytes = Data(base64Encoded: GeneratedDescriptors.base64) else { return [] }

@@ -29,7 +29,7 @@ package struct LocalNode: LocalAppNode {
         } catch {
             guard policy == nil, let digest = try? await runtime.localDigest(image) else { throw error }
             let reason = Cause(of: error).message
-            return ResolvedImage(digest: digest, note: "\(reason); the image that \(reconciler.node.id) has is used")
+            return ResolvedImage(digest: digest, note: "\(reason); using the cached image on \(reconciler.node.id)")
         }
     }
 

@@ -93,20 +93,20 @@ extension Reconciler {
             logger.warning("unhealthy", metadata: ["slot": "\(id)", "reason": "\(reason)"])
         case .healthChanged(let health, _): logger.info("\(health.rawValue)", metadata: ["slot": "\(id)"])
         case .processEnded(let reason, .leave(let why)):
-            logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "no: \(why)"])
+            logger.info("process exited", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "no: \(why)"])
         case .processEnded(let reason, .restart(let moment)):
             // Round the restart delay up for the log, because some time has passed since it was set: 15.9998 s should read as
             // 16 s.
             let tenths = (max(moment - clock.now, .zero) / .milliseconds(100)).rounded(.up)
             let delay = GoDuration.format(.milliseconds(100) * Int(tenths))
-            logger.info("process ended", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "in \(delay)"])
+            logger.info("process exited", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "in \(delay)"])
         case .didNotRun(let failure) where failure.isWaiting:
-            logger.info("replica waits", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
+            logger.info("replica is waiting", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
         case .didNotRun(let failure):
-            logger.warning("slot does not run", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
+            logger.warning("replica failed to start", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
         case .notRemoved(let failure):
             logger.warning(
-                "cannot remove a slot; retrying",
+                "cannot remove a replica; retrying",
                 metadata: ["slot": "\(id)", "reason": "\(failure.reason)"]
             )
         case .notUndone(let failure):
@@ -230,7 +230,7 @@ extension Reconciler {
 
     private func pull(_ service: Service, _ id: ContainerID, _ tokens: [SlotMachine.Token]) async throws {
         let (runner, watchers) = (runner, watchers)
-        try await pulls.run(id, isEndedAs: "it is not wanted so any more") {
+        try await pulls.run(id, isEndedAs: "pull cancelled: the app changed") {
             try await runner.ensureImage(service) { step in
                 watchers.report(tokens, SlotProgress(id: id, state: .pulling, pull: step))
             }

@@ -10,7 +10,7 @@ extension Reconciler {
             events.add("\(id)", words)
             // Log only these three states. Process exits and failed starts are logged in more detail through `SlotLog`.
             if [.running, .pulling, .deleting].contains(after.state) {
-                logger.info("replica changed", metadata: ["slot": "\(id)", "state": "\(after.state.rawValue)"])
+                logger.info("replica state changed", metadata: ["slot": "\(id)", "state": "\(after.state.rawValue)"])
             }
         }
         guard after.health != before.health, let health = after.health, health != .starting else { return }
@@ -20,9 +20,9 @@ extension Reconciler {
 
     private func words(_ status: SlotStatus) -> String? {
         switch status.state {
-        case .running: "runs\(status.address.map { " at \($0)" } ?? "")"
-        case .pulling: "pulls its image"
-        case .deleting: "is removed"
+        case .running: "is running\(status.address.map { " at \($0)" } ?? "")"
+        case .pulling: "is pulling its image"
+        case .deleting: "is being removed"
         case .stopped, .failed, .restarting:
             "\(status.state.rawValue)\(status.reason.isEmpty ? "" : ": \(status.reason)")"
         case .waiting, .creating, .starting, .removed: nil

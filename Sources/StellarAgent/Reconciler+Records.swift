@@ -74,7 +74,7 @@ extension Reconciler {
             guard let self, (try? await self.recover()) != nil else { return }
             for failure in await self.reconcile(name, .noticed, { _ in }) {
                 self.logger.warning(
-                    "slot does not run",
+                    "cannot update a replica",
                     metadata: ["slot": "\(failure.id)", "reason": "\(failure.reason)"]
                 )
             }

@@ -52,7 +52,7 @@ extension Reconciler {
 
     private func sweepOnceReceived(_ strays: Set<String>) {
         logger.notice(
-            "found containers of no known app; waiting for the other nodes' records before removing them",
+            "found orphaned containers; waiting to sync with the other nodes before removing them",
             metadata: ["ids": "\(strays.sorted().joined(separator: ", "))", "for": "\(GoDuration.format(recordsWait))"]
         )
         queue.submit { [weak self, cluster, recordsWait, clock] in
@@ -112,7 +112,7 @@ extension Reconciler {
         let slots = ids.filter { !runs.contains($0) }.compactMap { ContainerID($0) }.filter {
             machines[$0]?.desired == nil
         }
-        for id in slots { logger.info("removing what belongs to no app", metadata: ["id": "\(id)"]) }
+        for id in slots { logger.info("removing an orphaned container", metadata: ["id": "\(id)"]) }
         // Remove all leftover containers concurrently, because each process may take its full stop grace period to exit.
         async let foreign: Void = removeForeign(ids.filter { ContainerID($0) == nil })
         _ = await request(slots, { _ in }, { machine, token in machine.requestRemoval(token) })
@@ -122,7 +122,7 @@ extension Reconciler {
     /// Removes containers that have Stellar's labels but whose names are not replica ids.
     func removeForeign(_ ids: [String]) async {
         for id in ids {
-            logger.info("removing what belongs to no app", metadata: ["id": "\(id)"])
+            logger.info("removing an orphaned container", metadata: ["id": "\(id)"])
             var delay = SlotMachine.firstRetry
             while await !tryRemoveForeign(id) {
                 guard (try? await clock.sleep(for: delay)) != nil else { return }
@@ -153,8 +153,8 @@ extension Reconciler {
         do {
             swept += try await runner.runtime.sweep(keeping: strays.union(slots.map(\.id.description) + runContainers))
         } catch {
-            logger.warning("cannot sweep the host", metadata: ["reason": "\(Cause(of: error).message)"])
+            logger.warning("cannot clean up orphaned resources", metadata: ["reason": "\(Cause(of: error).message)"])
         }
-        for thing in swept { logger.info("removed what no container owned", metadata: ["what": "\(thing)"]) }
+        for thing in swept { logger.info("removed an orphaned resource", metadata: ["what": "\(thing)"]) }
     }
 }

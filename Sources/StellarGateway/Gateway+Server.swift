@@ -9,7 +9,7 @@ import StellarCore
 package import StellarRPC
 
 extension Gateway {
-    /// For each listener. Further clients wait in the kernel's queue.
+    /// The connection limit for each listener. Additional clients wait in the kernel's queue.
     private static let maximumConnections = 256
     private static let idleTimeout = TimeAmount.seconds(30)
     private static let maximumHeaderBytes = 16 << 10

@@ -3,7 +3,7 @@ import StellarRPC
 
 /// An HTTP request, and the checks that need no credentials.
 struct GatewayRequest: Sendable {
-    /// No route takes more than a few short parameters.
+    /// The size limit in bytes. No route takes more than a few short parameters.
     static let maximumBodyBytes = 4096
 
     var method = "GET"
@@ -15,7 +15,7 @@ struct GatewayRequest: Sendable {
     var body: [UInt8] = []
     /// Whether the gateway itself terminated TLS.
     var usesTLS = false
-    /// Whether it came through `sctl dashboard`.
+    /// Whether the request came through the tunnel of `sctl dashboard`.
     var isInTunnel = false
     var ends = Caller.Ends(client: "", server: "")
 

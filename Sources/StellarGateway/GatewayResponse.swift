@@ -2,7 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarRPC
 
-/// The answer to a ``GatewayRequest``.
+/// The response to a ``GatewayRequest``.
 struct GatewayResponse: Sendable {
     /// Sends one server-sent event with a JSON value (HTML Living Standard, section 9.2).
     typealias Send = @Sendable (_ event: String, _ data: JSONNode) async throws -> Void
@@ -65,7 +65,7 @@ struct ErrorBody: JSONMessage {
 }
 
 extension JSONNode {
-    /// An object without its absent members.
+    /// Creates a JSON object, omitting absent members.
     init(object members: KeyValuePairs<String, any JSONValue>) {
         self.init(.object(members.filter { !$0.value.isAbsent }.map { Member($0.key, JSONNode($0.value.json)) }))
     }

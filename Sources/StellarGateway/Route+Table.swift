@@ -37,7 +37,7 @@ extension Route {
         .json("GET", "/v1/cluster/nodes", summary: "Lists the nodes, in the format of the original Stellar.") { call in
             JSONNode(object: ["nodes": try await call.nodes()])
         },
-        .json("GET", "/v1/admission", summary: "Lists the hosts that wait to join. Needs the role admin.") {
+        .json("GET", "/v1/admission", summary: "Lists the hosts that are waiting to join. Requires the admin role.") {
             try await $0.waitingHosts()
         },
         .json("GET", "/v1/proxy", summary: "Returns the status of this node's proxy.") { try await $0.proxy() },
@@ -48,8 +48,8 @@ extension Route {
     private static let actions: [Route] = [
         action(
             "/v1/apps/{name}/scale",
-            summary: "Sets the number of replicas of a service. Needs the role deploy.",
-            parameters: [.init(name: "replicas", type: "integer", isRequired: true, summary: "The new number.")],
+            summary: "Sets the number of replicas of a service. Requires the deploy role.",
+            parameters: [.init(name: "replicas", type: "integer", isRequired: true, summary: "The replica count.")],
             method: Methods.Application.scaleStream,
             done: "scaled"
         ) { call in
@@ -60,13 +60,13 @@ extension Route {
         },
         action(
             "/v1/apps/{name}/restart",
-            summary: "Restarts an app, service or replica. Needs the role deploy.",
+            summary: "Restarts an app, service or replica. Requires the deploy role.",
             method: Methods.Application.restartStream,
             done: "restarted"
         ) { call in ApplicationRestartRequest.with { $0.name = call["name"] } },
         action(
             "/v1/apps/{name}/rollback",
-            summary: "Rolls an app back. Needs the role deploy.",
+            summary: "Rolls an app back. Requires the deploy role.",
             parameters: [.init(name: "version", summary: "A version's number or id. The default is the previous one.")],
             method: Methods.Application.rollbackStream,
             done: "rolled back"
@@ -76,15 +76,25 @@ extension Route {
                 $0.version = call["version"]
             }
         },
-        .json("POST", "/v1/jobs/{name}/run", summary: "Starts a run of a job. Needs the role deploy.") { call in
+        .json("POST", "/v1/jobs/{name}/run", summary: "Starts a run of a job. Requires the deploy role.") { call in
             let request = JobsStartRequest.with { $0.name = call["name"] }
             return try await call.call(Methods.Jobs.start, request, returning: JobsRun.self)
         },
-        schedule("drain", change: .drain, summary: "Starts moving a node's replicas away.", done: "draining"),
-        schedule("uncordon", change: .uncordon, summary: "Lets a node get replicas again.", done: "uncordoned"),
+        schedule(
+            "/v1/nodes/{name}/drain",
+            change: .drain,
+            summary: "Starts moving a node's replicas away. Requires the admin role.",
+            done: "draining"
+        ),
+        schedule(
+            "/v1/nodes/{name}/uncordon",
+            change: .uncordon,
+            summary: "Allows new replicas on a node. Requires the admin role.",
+            done: "uncordoned"
+        ),
         action(
             "/v1/admission/{name}",
-            summary: "Admits a waiting host. Needs the role admin.",
+            summary: "Admits a waiting host. Requires the admin role.",
             parameters: [.init(name: "code", isRequired: true, summary: "The code in the host's log.")],
             method: Methods.Access.admit,
             done: "admitted"
@@ -112,14 +122,12 @@ extension Route {
     }
 
     private static func schedule(
-        _ verb: String,
+        _ path: String,
         change: ClusterScheduleRequest.Change,
         summary: String,
         done: String
     ) -> Route {
-        let path = "/v1/nodes/{name}/\(verb)"
-        return action(path, summary: "\(summary) Needs the role admin.", method: Methods.Cluster.schedule, done: done) {
-            call in
+        action(path, summary: summary, method: Methods.Cluster.schedule, done: done) { call in
             ClusterScheduleRequest.with {
                 $0.node = call["name"]
                 $0.change = change
@@ -150,7 +158,7 @@ extension Route {
         .events(
             "/v1/jobs/{name}/logs",
             summary: "Streams the output of a job's run, in the same form as logs.",
-            parameters: [.init(name: "run", type: "integer", summary: "The default is the latest run."), follow]
+            parameters: [.init(name: "run", type: "integer", summary: "The run number (default: the latest)."), follow]
         ) { call, send in
             let request = JobsLogsRequest.with {
                 $0.name = call["name"]
@@ -233,12 +241,12 @@ extension Route {
     ]
 
     private static let sessionRoutes: [Route] = [
-        .json("GET", "/v1/session", summary: "Returns the token's owner and the node that answers.") { $0.session },
+        .json("GET", "/v1/session", summary: "Returns the token's owner and the responding node.") { $0.session },
         .json("DELETE", "/v1/session", summary: "Ends a dashboard session.") { call in
             try await call.backend.endSession(token: call.token)
             return Outcome(name: call.owner.name, action: "logged out")
         },
-        .json("GET", "/v1/openapi.json", summary: "Returns this description.") { _ in OpenAPI.document },
+        .json("GET", "/v1/openapi.json", summary: "Returns this OpenAPI document.") { _ in OpenAPI.document },
     ]
 }
 

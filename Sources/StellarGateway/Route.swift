@@ -31,7 +31,7 @@ struct Route: Sendable {
     }
 
     var method: String
-    /// May contain one variable segment, `{name}`.
+    /// The URL path, which may contain one variable segment, `{name}`.
     var path: String
     var summary: String
     var parameters: [Parameter] = []

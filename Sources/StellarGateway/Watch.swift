@@ -12,7 +12,7 @@ struct Watch: Sendable {
     private static let minimumInterval = Duration.milliseconds(250)
 
     private enum Refresh {
-        /// After a write to the store, and every second, because gossip and the passage of time also change these lists.
+        /// Refreshes after each store write, and every second, because gossip and time also change these lists.
         case live
         /// For lists that call other nodes, or rarely change.
         case every(seconds: Int)
@@ -52,7 +52,7 @@ struct Watch: Sendable {
                 if list != sent { try await send(name, Self.changes(from: sent ?? [], to: list)) }
                 sent = list
             } catch let error as RPCError {
-                // One list, such as the images while containerd is down, must not take the others with it.
+                // One list, such as the images while containerd is down, must not make the others fail.
                 try await send("failed", JSONNode(object: ["list": name, "message": error.message]))
                 sent = nil
             }

@@ -1,8 +1,10 @@
 import Glibc
 
-/// A log that is appended to and cannot fill the disk: `log`, and before it `log.1`, `log.2` and so on.
+/// An append-only log with size-based rotation: the current file is `log`, and older files are `log.1`, `log.2` and so
+/// on.
 ///
-/// Each record is in one file. Where the disk is full, older output goes first; then records are lost. The log says both.
+/// A record never spans files. If the disk is full, older output is deleted first, and then new records are dropped.
+/// Both cases are noted in the log.
 package struct LogFile: ~Copyable {
     private let path: String
     private let maximumBytes: Int
@@ -12,12 +14,12 @@ package struct LogFile: ~Copyable {
     private var lostBytes = 0
     private var isCut = false
 
-    /// Not for every user of the host.
+    /// Not world-readable.
     private static let mode: mode_t = 0o640
 
     /// - Parameters:
-    ///   - maximumBytes: of a file; it can have one write more.
-    ///   - maximumFiles: at least 1.
+    ///   - maximumBytes: The size at which a file is rotated. A file can exceed it by one write.
+    ///   - maximumFiles: The number of files to keep, at least 1.
     package init(_ path: String, maximumBytes: Int, maximumFiles: Int) {
         (self.path, self.maximumBytes, self.maximumFiles) = (path, maximumBytes, max(maximumFiles, 1))
         open()
@@ -36,7 +38,7 @@ package struct LogFile: ~Copyable {
     /// Appends whole records.
     package mutating func append(_ records: [UInt8]) {
         guard !records.isEmpty else { return }
-        if lostBytes > 0, note("\(lostBytes) bytes of output are lost: the disk was full") { lostBytes = 0 }
+        if lostBytes > 0, note("\(lostBytes) bytes of output were lost: the disk was full") { lostBytes = 0 }
         if !write(records) { lostBytes += records.count }
         if isCut, note("older output was removed: the disk is full") { isCut = false }
         if size >= maximumBytes { rotate() }
@@ -63,22 +65,22 @@ package struct LogFile: ~Copyable {
                 return true
             }
             let isFull = errno == ENOSPC || errno == EDQUOT
-            // No half of a record stays.
+            // Remove the partly written record.
             if written > 0 { ftruncate(descriptor, off_t(size)) }
             guard isFull, removeOldest(toFit: bytes.count) else { return false }
         }
         return false
     }
 
-    /// - Returns: whether it removed something.
+    /// - Returns: Whether anything was removed.
     private mutating func removeOldest(toFit count: Int) -> Bool {
         for number in stride(from: maximumFiles, through: 1, by: -1) where unlink("\(path).\(number)") == 0 {
             isCut = true
             return true
         }
-        // The only file goes, too, if that makes enough room: the newest lines say what the full disk does to the program.
+        // Delete even the only file if that makes enough room: the newest lines show how the full disk affects the app.
         guard size >= count, unlink(path) == 0 else { return false }
-        // A reader that has it open would keep its blocks.
+        // Truncate it too, or a reader that has it open would keep its blocks allocated.
         ftruncate(descriptor, 0)
         close(descriptor)
         open()

@@ -1,23 +1,23 @@
 import Glibc
 
-/// Reads a log that another process may write: from its oldest file to the newest, and then what is added.
+/// Reads a rotated log from its oldest file to its newest, and then follows it while another process writes.
 package struct LogReader: ~Copyable {
-    /// As much as is read at a time. A longer line, of an earlier release, is cut into parts.
+    /// The read size in bytes. Longer lines, which earlier releases wrote, are split into parts.
     private static let chunk = 64 << 10
-    /// How often to list the files again where the writer has just renamed them.
+    /// How many times to list the files again if the writer has just rotated them.
     private static let maximumTries = 8
 
     private let path: String
     private var descriptor: Int32 = -1
     private var file: ino_t = 0
-    /// The beginning of a line that is not whole yet.
+    /// The start of an incomplete line.
     private var rest: [UInt8] = []
-    /// The first line is not whole.
+    /// Whether reading began in the middle of a line.
     private var isCut = false
-    /// Where reading ends for now: the file and its size. No file has the number 0.
+    /// The inode and size of the file at which to stop reading. Inode 0 means that there was no file.
     private var end: (file: ino_t, size: off_t)?
 
-    /// - Parameter path: of the newest file.
+    /// - Parameter path: The path of the newest file.
     package init(_ path: String) {
         self.path = path
     }
@@ -26,8 +26,9 @@ package struct LogReader: ~Copyable {
         if descriptor >= 0 { close(descriptor) }
     }
 
-    /// Ends at what there is now, until ``goOn()``: a program can print faster than its log is read.
-    package mutating func stopAtPresentEnd() {
+    /// Stops at the current end of the log until ``goOn()`` is called, because a process can write faster than the log
+    /// is read.
+    package mutating func stopAtCurrentEnd() {
         var status = stat()
         let isThere = stat(path, &status) == 0
         end = isThere ? (status.st_ino, status.st_size) : (0, 0)
@@ -35,19 +36,19 @@ package struct LogReader: ~Copyable {
 
     package mutating func goOn() { end = nil }
 
-    /// Begins again with the oldest file.
+    /// Restarts from the oldest file.
     package mutating func rewind() {
         if descriptor >= 0 { close(descriptor) }
         descriptor = -1
     }
 
-    /// The bytes that may be read of the open file; nil: all.
+    /// The number of bytes that may still be read from the open file; nil if there is no limit.
     private var room: Int? {
         guard let end, file == end.file else { return nil }
         return max(0, Int(end.size - lseek(descriptor, 0, SEEK_CUR)))
     }
 
-    /// The next records; none where there are no more for now.
+    /// Returns the next records, or an empty array if there are none yet.
     package mutating func next() -> [LogRecord] {
         while true {
             guard end?.file != 0, descriptor >= 0 || advance() else { return [] }
@@ -57,7 +58,7 @@ package struct LogReader: ~Copyable {
             let count = read(descriptor, &buffer, buffer.count)
             if count < 0, errno == EINTR { continue }
             if count > 0 {
-                // A piece of a long line is no record yet.
+                // The chunk may contain only part of a long line.
                 let records = take(buffer[..<count])
                 if !records.isEmpty { return records }
             } else if count < 0 || !advance() {
@@ -83,18 +84,18 @@ package struct LogReader: ~Copyable {
         return records
     }
 
-    /// Goes on with the file after this one.
+    /// Moves on to the next file.
     ///
-    /// - Returns: whether there may be more to read.
+    /// - Returns: Whether there may be more to read.
     private mutating func advance() -> Bool {
         for _ in 0..<Self.maximumTries {
             let files = Self.files(of: path)
-            // The last file to read is gone: all that are there are newer.
+            // The last file to read was deleted, so all remaining files are newer.
             if let end, !files.contains(where: { $0.number == end.file }) { return false }
-            // Where the open file is gone, it was the oldest, or the whole log is a new one.
+            // If the open file was deleted, it was either the oldest or the whole log was replaced.
             let current = descriptor < 0 ? nil : files.firstIndex { $0.number == file }
             guard let next = files.dropFirst(current.map { $0 + 1 } ?? 0).first else { return false }
-            // The writer may have added lines between the last read and its new file.
+            // The writer may have appended lines between our last read and the rotation.
             if hasUnread || open(next, at: 0) { return true }
         }
         return false
@@ -107,9 +108,9 @@ package struct LogReader: ~Copyable {
 
     private typealias File = (path: String, number: ino_t)
 
-    /// The files of a log, the oldest first.
+    /// Lists the files of a log, oldest first.
     ///
-    /// While the writer renames them, one name is missing, and a file may be seen under two.
+    /// During a rotation, one name is missing and a file may appear under two names.
     private static func files(of path: String) -> [File] {
         var (files, missing) = ([File](), 0)
         for number in 0... {
@@ -123,7 +124,7 @@ package struct LogReader: ~Copyable {
         return files.reversed()
     }
 
-    /// - Returns: false also where another file has the name by now.
+    /// - Returns: false if the file cannot be opened, or if its name now refers to another file.
     private mutating func open(_ wanted: File, at offset: Int) -> Bool {
         let opened = Glibc.open(wanted.path, O_RDONLY | O_CLOEXEC)
         guard opened >= 0 else { return false }
@@ -134,28 +135,28 @@ package struct LogReader: ~Copyable {
         }
         if descriptor >= 0 { close(descriptor) }
         lseek(opened, off_t(offset), SEEK_SET)
-        // After an offset it begins in the middle of a line.
+        // A nonzero offset is treated as the middle of a line.
         (descriptor, file, rest, isCut) = (opened, wanted.number, [], offset > 0)
         return true
     }
 }
 
 extension LogReader {
-    /// Lines are rarely longer on average.
+    /// A generous estimate of the average line length, in bytes.
     private static let usualLine = 512
 
-    /// The text that ``last(_:where:)`` keeps: one line can be as long as the whole log.
+    /// The maximum number of text bytes that ``last(_:where:)`` keeps. A single line could be as long as the whole log.
     package static let maximumLastBytes = 1 << 20
 
     /// Skips all but the last lines.
     ///
-    /// - Parameter isWanted: other records do not count.
-    /// - Returns: the last lines that there are now, at most `count`, with all their parts. If they have ``maximumLastBytes`` or
-    ///   more, their beginning may be missing.
+    /// - Parameter isWanted: A filter. Records that it rejects are not counted.
+    /// - Returns: The records of the last `count` lines. If they reach ``maximumLastBytes``, the beginning may be
+    ///   missing.
     package mutating func last(_ count: Int, where isWanted: (LogRecord) -> Bool = { _ in true }) -> [LogRecord] {
         var files = Self.files(of: path)
         if let end, let last = files.firstIndex(where: { $0.number == end.file }) { files = Array(files[...last]) }
-        // The end of the newest file, then all of it, then all files: most logs are longer than what is asked for.
+        // Try the end of the newest file, then that whole file, then all files. The first is usually enough.
         if let newest = files.last {
             var status = stat()
             let present = stat(newest.path, &status) == 0 ? Int(status.st_size) : 0
@@ -186,7 +187,7 @@ private struct LastLines {
     private var lines = 0
     private var bytes = 0
     private(set) var records: ArraySlice<LogRecord> = []
-    /// Whether it has dropped a record, so that earlier ones would change nothing.
+    /// Whether a record was dropped, which means that reading earlier records would not change the result.
     private(set) var isFull = false
 
     init(_ limit: Int) { self.limit = limit }

@@ -1,15 +1,16 @@
-/// A line of a container's log, or a part of a long one, in the form of Kubernetes' container runtime interface (CRI), which
-/// programs that collect logs know:
+/// A line of a container's log, or a part of a long line, in the Kubernetes CRI log format that log collectors
+/// understand:
 ///
 ///     2026-12-23T14:29:36.123456789Z stdout F listening on port 80
 ///
-/// Time, stream and mark have the same width in each line. The mark is `F` (full) at the end of a line, `P` (partial) before it.
+/// The time, stream and tag have fixed widths. The tag is `F` (full) for the last part of a line, and `P` (partial) for
+/// earlier parts.
 package struct LogRecord: Sendable, Hashable {
     package enum Stream: String, Sendable, Hashable, CaseIterable {
         case stdout, stderr
     }
 
-    /// Nanoseconds since 1970; 0 where the log does not say it.
+    /// Nanoseconds since 1970; 0 if the line has no timestamp.
     package var time: Int64
     package var stream: Stream
     /// Whether the line ends here.
@@ -20,16 +21,16 @@ package struct LogRecord: Sendable, Hashable {
         (self.time, self.stream, self.isEnd, self.text) = (time, stream, isEnd, text)
     }
 
-    /// The bytes before the text.
+    /// The length in bytes of the header before the text.
     package static let headerLength = LogTime.length + 10
 
-    /// - Parameter time: from ``LogTime``.
+    /// - Parameter time: A timestamp formatted by ``LogTime``.
     package static func header(_ time: [UInt8], _ stream: Stream, isEnd: Bool) -> [UInt8] {
         time + Array(" \(stream.rawValue) \(isEnd ? "F" : "P") ".utf8)
     }
 
-    /// Decodes a line of a log, without its line end. What has another form is the text of a line as it is: an earlier release wrote
-    /// logs without times.
+    /// Decodes a log line without its newline. A line in any other format is treated as plain text, because earlier
+    /// releases wrote logs without timestamps.
     package init(line: ArraySlice<UInt8>) {
         let header = Array(line.prefix(Self.headerLength))
         guard header.count == Self.headerLength, let time = LogTime.parse(header[..<LogTime.length]),
@@ -44,13 +45,14 @@ package struct LogRecord: Sendable, Hashable {
     }
 }
 
-/// The time of a log's line: `2026-12-23T14:29:36.123456789Z` (RFC 3339), always in this length, so that texts compare as times do.
+/// Formats and parses log timestamps such as `2026-12-23T14:29:36.123456789Z` (RFC 3339). They have a fixed length, so
+/// they sort correctly as text.
 package enum LogTime {
     package static let length = 30
     private static let day: Int64 = 86_400
     private static let second: Int64 = 1_000_000_000
 
-    /// - Parameter nanoseconds: since 1970.
+    /// - Parameter nanoseconds: The time in nanoseconds since 1970.
     package static func bytes(_ nanoseconds: Int64) -> [UInt8] {
         let time = max(nanoseconds, 0)
         let (seconds, fraction) = (time / second, time % second)
@@ -77,7 +79,7 @@ package enum LogTime {
         return bytes
     }
 
-    /// - Returns: nanoseconds since 1970; nil for what is no such time.
+    /// - Returns: Nanoseconds since 1970, or nil if the timestamp is invalid.
     package static func parse(_ bytes: ArraySlice<UInt8>) -> Int64? {
         guard bytes.count == length, bytes.last == UInt8(ascii: "Z") else { return nil }
         var numbers: [Int64] = []
@@ -94,7 +96,7 @@ package enum LogTime {
             numbers.append(number)
             start += digits + 1
         }
-        // Beyond the year 2261 nanoseconds do not fit.
+        // After the year 2261, the nanoseconds overflow Int64.
         guard (1970...2261).contains(numbers[0]), (1...12).contains(numbers[1]), (1...31).contains(numbers[2]) else {
             return nil
         }
@@ -102,14 +104,15 @@ package enum LogTime {
         return (days(numbers[0], numbers[1], numbers[2]) * day + clock) * second + numbers[6]
     }
 
-    /// The date of a day after 1 January 1970, in the Gregorian calendar. A year that begins in March has its leap day at the end.
+    /// Converts days since 1 January 1970 to a Gregorian date. It counts years from March, which puts the leap day
+    /// last.
     private static func date(_ days: Int64) -> (year: Int64, month: Int64, day: Int64) {
-        // 719,468 days lie between 1 March of the year 0 and 1970; 146,097 days are 400 years.
+        // There are 719,468 days from 1 March of year 0 to 1970, and 146,097 days in 400 years.
         let all = days + 719_468
         let (era, dayOfEra) = (all / 146_097, all % 146_097)
         let year = (dayOfEra - dayOfEra / 1460 + dayOfEra / 36_524 - dayOfEra / 146_096) / 365
         let dayOfYear = dayOfEra - (365 * year + year / 4 - year / 100)
-        // Five months from March or August on have 153 days.
+        // The five months starting in March or August have 153 days.
         let month = (5 * dayOfYear + 2) / 153
         let day = dayOfYear - (153 * month + 2) / 5 + 1
         return (era * 400 + year + (month < 10 ? 0 : 1), month < 10 ? month + 3 : month - 9, day)

@@ -1,12 +1,12 @@
-/// Makes the records of a log from what a container prints on one stream, in pieces of any size.
+/// Splits one output stream of a container, which arrives in chunks of any size, into log records.
 package struct LogSplitter: Sendable {
-    /// A longer line is written in parts, so that it needs no more memory (the limit of CRI).
+    /// The maximum text per record in bytes, as in CRI. Longer lines are split to bound memory use.
     package static let maximumText = 16 << 10
 
     private let stream: LogRecord.Stream
-    /// The beginning of a line whose end has not come yet.
+    /// The buffered start of an unfinished line.
     private var rest: [UInt8] = []
-    /// Whether the log has the beginning of a line without its end.
+    /// Whether the last record written was a partial one.
     private var isOpen = false
 
     package init(_ stream: LogRecord.Stream) {
@@ -15,9 +15,9 @@ package struct LogSplitter: Sendable {
 
     package var hasRest: Bool { !rest.isEmpty }
 
-    /// Adds what was printed to the lines of a log.
+    /// Appends the records for a chunk of output to `log`.
     ///
-    /// - Parameter time: from ``LogTime``.
+    /// - Parameter time: A timestamp formatted by ``LogTime``.
     package mutating func add(_ bytes: ArraySlice<UInt8>, at time: [UInt8], to log: inout [UInt8]) {
         let (part, full) = (
             LogRecord.header(time, stream, isEnd: false), LogRecord.header(time, stream, isEnd: true)
@@ -43,9 +43,9 @@ package struct LogSplitter: Sendable {
         }
     }
 
-    /// Writes the beginning of a line, such as a question at a prompt.
+    /// Writes the buffered part of an unfinished line, such as a prompt.
     ///
-    /// - Parameter isOver: nothing follows.
+    /// - Parameter isOver: Whether the stream has ended.
     package mutating func flush(at time: [UInt8], isOver: Bool, to log: inout [UInt8]) {
         guard hasRest || isOver && isOpen else { return }
         isOpen = !isOver

@@ -1,24 +1,24 @@
 import Glibc
 
-/// When the processes started that a log is of. They are in a file beside it, `log.starts`, one on each line, so that the lines of
-/// the log stay in the form that other programs know.
+/// The start times of the processes that wrote a log. They are kept one per line in a separate file, `log.starts`, so
+/// that the log itself stays in the standard format.
 package enum LogStarts {
-    /// Of a process that starts again and again, the last starts are enough.
+    /// The number of recent starts to keep for a process that restarts repeatedly.
     package static let maximum = 1000
 
     private static func path(_ log: String) -> String { "\(log).starts" }
 
-    /// - Parameter time: nanoseconds since 1970.
+    /// - Parameter time: The start time in nanoseconds since 1970.
     package static func add(_ time: Int64, to log: String) {
         let earlier = read(of: log)
-        // Rarely, as it writes the file again.
+        // Trim rarely, because that rewrites the file.
         let isFull = earlier.count >= 2 * maximum
         let kept = isFull ? Array(earlier.suffix(maximum)) : []
         let flags = O_WRONLY | O_CREAT | O_CLOEXEC | (isFull ? O_TRUNC : O_APPEND)
         let descriptor = open(path(log), flags, 0o640)
         guard descriptor >= 0 else { return }
         defer { close(descriptor) }
-        // Without it, nobody knows of this start; the log is whole.
+        // Ignore errors: only this start time is lost, and the log is unaffected.
         _ = Array((kept + [time]).map { "\($0)\n" }.joined().utf8).withUnsafeBytes {
             write(descriptor, $0.baseAddress, $0.count)
         }
@@ -30,7 +30,7 @@ package enum LogStarts {
         return starts.min { distance($0) < distance($1) }
     }
 
-    /// The starts in their order, in nanoseconds since 1970.
+    /// Returns the start times in order, in nanoseconds since 1970.
     package static func read(of log: String) -> [Int64] {
         let descriptor = open(path(log), O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return [] }

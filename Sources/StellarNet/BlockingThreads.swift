@@ -2,9 +2,9 @@ import NIOPosix
 
 /// Threads for calls that block in the kernel: namespaces, mounts, netlink, small files under `/proc` and `/run`.
 ///
-/// Swift's concurrency pool has as many threads as cores; a thread that waits in the kernel delays all tasks.
+/// Swift's cooperative pool has one thread per core, so a thread that blocks in the kernel delays every task.
 enum BlockingThreads {
-    /// Containers that start at once wait for the kernel's lock on namespaces: more threads would only wait.
+    /// Namespace operations serialize on a kernel lock, so more threads would not help.
     private static let count = 4
 
     private static let pool: NIOThreadPool = {
@@ -13,7 +13,7 @@ enum BlockingThreads {
         return pool
     }()
 
-    /// Runs `body` on one of the threads. Its errors reach the caller; a ``SystemCallError`` as ``NetworkError``.
+    /// Runs `body` on one of the threads and rethrows its error, converting ``SystemCallError`` to ``NetworkError``.
     static func run<Result: Sendable>(_ body: @escaping @Sendable () throws -> Result) async throws -> Result {
         do {
             return try await pool.runIfActive(body)

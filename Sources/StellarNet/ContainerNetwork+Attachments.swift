@@ -1,11 +1,11 @@
 import Logging
 import StellarCore
 
-/// Joins containers to the network, and removes them from it.
+/// Attaches containers to the network and detaches them.
 extension ContainerNetwork {
-    /// Makes the container's namespace, with loopback up, and returns its path. Keeps an existing one.
+    /// Creates the container's network namespace with loopback up, unless it exists, and returns its path.
     ///
-    /// ``attach(_:loopbackOnly:)`` does this first; called before it, a task can be created while CNI works.
+    /// ``attach(_:loopbackOnly:)`` also does this. Call it earlier to create the task while CNI is running.
     @discardableResult
     package func makeNamespace(_ id: String) async throws -> String {
         try Self.checkID(id)
@@ -13,21 +13,21 @@ extension ContainerNetwork {
         let result = resultPath(id)
         if !isPrepared { try await noting { try await self.prepareHost() } }
         try await BlockingThreads.run {
-            // A result without its namespace is from before a reboot.
+            // A result without a namespace is left over from before a reboot.
             if try !NetworkNamespace.existsNow(at: path) { try FileSystem.remove(result) }
             try NetworkNamespace.createNow(at: path)
         }
         return path
     }
 
-    /// Where the user namespace of a container is bound, if it has one.
+    /// Returns the bind mount path of the container's user namespace, which exists only if the container uses one.
     package static func userNamespacePath(beside namespace: String) -> String {
         "\(FileSystem.parent(of: namespace))/user"
     }
 
-    /// Makes the container's namespace together with a user namespace. Keeps an existing pair.
+    /// Creates the container's network namespace and the user namespace that owns it, unless both exist.
     ///
-    /// - Parameter map: a line of uid_map (user_namespaces(7)).
+    /// - Parameter map: A line of `uid_map` (user_namespaces(7)).
     package func makeNamespace(_ id: String, users map: String) async throws {
         try Self.checkID(id)
         let (path, result) = (namespacePath(id), resultPath(id))
@@ -54,10 +54,10 @@ extension ContainerNetwork {
         try await BlockingThreads.run { try NetworkNamespace.bindOwnNow(at: path) }
     }
 
-    /// Joins the container to the network; called again, it returns the same attachment.
+    /// Attaches the container to the network. Calling it again returns the same attachment.
     ///
-    /// - Parameter loopbackOnly: a namespace with nothing but loopback.
-    /// - Throws: ``NetworkError``; what was done is then undone by ``detach(_:)``, or finished by another attach.
+    /// - Parameter loopbackOnly: Whether the container gets only a loopback interface.
+    /// - Throws: ``NetworkError``. Call ``detach(_:)`` to undo a partial attachment, or attach again to finish it.
     package func attach(_ id: String, loopbackOnly: Bool = false) async throws -> NetworkAttachment {
         let path = try await makeNamespace(id)
         let networks = try await noting { try await self.foundNetworks() }
@@ -81,7 +81,7 @@ extension ContainerNetwork {
         let bridge = bridge(subnet)
         // The bridge or its address may have been removed since the last attach.
         try await noting { try await bridge.ensure() }
-        // They change different interfaces, so they run side by side.
+        // These steps change different interfaces, so they can run concurrently.
         async let loopback = networks.loopback.add(id, namespace: path, interface: "lo")
         async let resolver: Void = redirectResolver(of: id, to: subnet.gateway ?? subnet.network)
         let (result, text) = try await networks.bridge.add(id, namespace: path, interface: Self.interface)
@@ -120,28 +120,28 @@ extension ContainerNetwork {
         return Array(String(decoding: result, as: UTF8.self).replacing(text(random), with: text(derived)).utf8)
     }
 
-    /// Whether CNI's CHECK finds the attachment as ADD left it. It takes as long as ADD, so it runs only before another ADD.
+    /// Whether the attachment passes CNI's CHECK. CHECK is as slow as ADD, so it runs only before repeating an ADD.
     private func isWhole(_ id: String) async throws -> Bool {
         do {
             try await verify(id)
             return true
         } catch let error as NetworkError {
             logger.warning(
-                "container is not joined as before; joining it again",
+                "container network check failed; reattaching the container",
                 metadata: ["stellar.id": "\(id)", "reason": "\(error.message)"]
             )
             return false
         }
     }
 
-    /// Whether the container's namespace exists and `eth0` in it has its address, or the attachment is loopback only. False
-    /// after a reboot, where the file exists and the namespace does not.
+    /// Whether the container's namespace exists and either `eth0` has its address or the attachment is loopback-only.
+    /// Returns false after a reboot, when the file may exist without the namespace.
     package func check(_ id: String) async throws -> Bool {
         guard case .attached = try await state(id) else { return false }
         return true
     }
 
-    /// The attachment that ``attach(_:loopbackOnly:)`` made; nil when it is not whole.
+    /// Returns the attachment that ``attach(_:loopbackOnly:)`` created, or nil if it is missing or incomplete.
     package func attachment(_ id: String) async throws -> NetworkAttachment? {
         guard case .attached(let result) = try await state(id) else { return nil }
         guard let address = result.address(of: Self.interface) else {
@@ -161,10 +161,10 @@ extension ContainerNetwork {
         try await bridge.check(id, namespace: namespacePath(id), interface: Self.interface, previous: previous)
     }
 
-    /// Removes the container from the network, and its namespace; missing parts are fine. Its processes must have ended.
+    /// Detaches the container and deletes its namespace. Idempotent. The container's processes must have exited.
     ///
-    /// A plugin that fails is logged, and the rest is removed without it: the interfaces go with the namespace. Then only the
-    /// address stays allocated, which the caller frees in any case.
+    /// If a plugin fails, the error is logged and cleanup continues, because deleting the namespace also deletes its
+    /// interfaces. The IP address then stays allocated until the caller releases it, which it always does.
     package func detach(_ id: String) async throws {
         try Self.checkID(id)
         var failure: (any Error)?
@@ -189,13 +189,13 @@ extension ContainerNetwork {
         if let failure { throw failure }
     }
 
-    /// The ids that have a directory, attached or partly so.
+    /// Returns the IDs of all fully or partly attached containers.
     package func attachedIDs() async throws -> [String] {
         let directory = directory
         return try await BlockingThreads.run { try FileSystem.names(in: directory) }
     }
 
-    /// How much of an attachment exists.
+    /// The progress of an attachment.
     private enum State: Sendable {
         /// No namespace.
         case missing
@@ -217,7 +217,7 @@ extension ContainerNetwork {
             let result = try? CNIResult(text: FileSystem.read(resultPath))
             let given = result?.address(of: Self.interface)
             guard let link = try session.link(named: Self.interface) else {
-                // A loopback-only attachment has no `eth0`; of another one it was deleted.
+                // `eth0` is missing. That is expected for a loopback-only attachment; otherwise it was deleted.
                 guard let result else { return .empty }
                 return given == nil ? .attached(result) : .partial
             }
@@ -263,8 +263,8 @@ extension ContainerNetwork {
         )
     }
 
-    /// Ids become names of directories and values in the environment of plugins.
-    /// - Throws: ``NetworkError`` for what is not a container id.
+    /// Validates a container ID, which is used in directory names and in the environment of plugins.
+    /// - Throws: ``NetworkError`` if the ID is invalid.
     package static func checkID(_ id: String) throws {
         let allowed = id.utf8.allSatisfy { byte in
             switch byte {
@@ -279,8 +279,8 @@ extension ContainerNetwork {
         else {
             throw NetworkError(
                 .invalidArgument,
-                "\"\(id)\" is not a container id: 1 to \(maximumIDBytes) letters, digits, \".\", \"_\" and \"-\", beginning with "
-                    + "a letter, a digit or \"_\""
+                "invalid container ID \"\(id)\": use 1 to \(maximumIDBytes) letters, digits, \".\", \"_\" or \"-\", "
+                    + "starting with a letter, a digit or \"_\""
             )
         }
     }

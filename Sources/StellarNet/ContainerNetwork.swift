@@ -4,15 +4,15 @@ package import StellarCore
 import StellarSystem
 import Synchronization
 
-/// Gives containers their network namespaces and joins them to the node's bridge through CNI.
+/// Creates network namespaces for containers and attaches them to the node's bridge through CNI.
 ///
-/// This file prepares and repairs the host; `ContainerNetwork+Attachments.swift` joins containers.
+/// This file prepares and repairs the host. `ContainerNetwork+Attachments.swift` attaches containers.
 ///
-/// Every operation may be repeated after a crash at any instant: it finishes or undoes what an earlier one left. Operations
-/// on one id must not overlap; those on several may.
+/// Every operation is safe to repeat after a crash at any point: it finishes or undoes the earlier attempt. Operations
+/// on different containers may run concurrently, but operations on the same container must not.
 ///
-/// The result of CNI's ADD is beside a container's namespace (`<state>/ns/<id>/result`). It is written last, so an attachment
-/// without it is unfinished.
+/// The result of CNI's ADD is stored next to the namespace, in `<state>/ns/<id>/result`. It is written last, so an
+/// attachment without it is incomplete.
 package final class ContainerNetwork: Sendable {
     /// The interface in the container.
     static let interface = "eth0"
@@ -25,14 +25,14 @@ package final class ContainerNetwork: Sendable {
     private let turn = KeyedLock<Int>()
     private let lastProblem = Mutex<String?>(nil)
 
-    /// The node's subnet and packet size, which change at runtime.
+    /// The settings that change at runtime, such as the node's subnet and MTU.
     private struct Place {
         var subnet: IPv4Subnet?
         var mtu: UInt32?
-        /// The subnets with containers elsewhere.
+        /// The subnets that containers reach without masquerading.
         var reachable: [IPv4Subnet] = []
         var guards = NodeGuards()
-        /// nil before ``ContainerNetwork/publish(_:)``: what an earlier daemon published stays.
+        /// nil before ``ContainerNetwork/publish(_:)``, so that the previous daemon's rules stay.
         var forwards: [PortForward]?
         /// nil before ``ContainerNetwork/forward(_:)``, so that the previous daemon's rules stay.
         var services: [ServiceForward]?
@@ -57,8 +57,8 @@ package final class ContainerNetwork: Sendable {
         throw NetworkError(.unavailable, "node \(configuration.nodeID) has no subnet yet; try again in a moment")
     }
 
-    /// Sets the node's subnet. After another one, the bridge changes its address and the firewall its rules, and the containers
-    /// must be attached again.
+    /// Sets the node's subnet. A change updates the bridge address and the firewall rules, and the caller must then
+    /// reattach the containers.
     package func use(_ subnet: IPv4Subnet) async throws {
         place.withLock { place in
             if place.subnet != subnet { (place.subnet, place.isPrepared) = (subnet, false) }
@@ -69,9 +69,10 @@ package final class ContainerNetwork: Sendable {
         }
     }
 
-    /// Sets the largest packet, in bytes, of the bridge and of all containers, running ones too; nil leaves it to the kernel.
+    /// Sets the MTU, in bytes, of the bridge and all containers, including running ones. Nil uses the kernel's default.
     ///
-    /// - Parameter isRenewed: interfaces changed since the last call, so they are set even if `mtu` is the same.
+    /// - Parameter isRenewed: Whether interfaces changed since the last call. If true, sets the MTU even if `mtu` is
+    ///   unchanged.
     package func setMTU(_ mtu: UInt32?, isRenewed: Bool = false) async throws {
         let isNew = place.withLock { place in
             defer { place.mtu = mtu }
@@ -88,7 +89,7 @@ package final class ContainerNetwork: Sendable {
             }
             if link.mtu != bytes { try session.setMTU(of: link, to: bytes) }
             for namespace in namespaces {
-                // A namespace that is deleted meanwhile is skipped.
+                // Skip namespaces that were deleted in the meantime.
                 guard var inside = try? RouteSession(namespace: namespace),
                     let link = try inside.link(named: Self.interface), link.mtu != bytes
                 else { continue }
@@ -97,11 +98,11 @@ package final class ContainerNetwork: Sendable {
         }
     }
 
-    /// Sets what the firewall's rules depend on beside the node's subnet.
+    /// Sets the firewall's inputs other than the node's subnet.
     ///
     /// - Parameters:
-    ///   - reachable: The subnets that containers reach without masquerade: those of the other nodes.
-    ///   - guards: Set them before the subnet: the first rules take the place of those of an earlier daemon.
+    ///   - reachable: The subnets of the other nodes, which containers reach without masquerading.
+    ///   - guards: Set these before the subnet, because setting the subnet replaces the previous daemon's rules.
     package func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws {
         let isNew = place.withLock { place in
             let before = place
@@ -137,9 +138,9 @@ package final class ContainerNetwork: Sendable {
         }
     }
 
-    /// Publishes these ports on the host, and no others.
+    /// Replaces the set of ports published on the host.
     ///
-    /// - Throws: ``NetworkError``; the next call or repair finishes it.
+    /// - Throws: ``NetworkError``. The next call or repair tries again.
     package func publish(_ forwards: [PortForward]) async throws {
         let before = place.withLock { place in
             defer { place.forwards = forwards }
@@ -162,11 +163,11 @@ package final class ContainerNetwork: Sendable {
         try await BlockingThreads.run { try flows.end() }
     }
 
-    /// Adds the rules that are missing. Returns whether some were.
+    /// Adds any missing rules and returns whether it changed anything.
     private func ensureFirewall(_ subnet: IPv4Subnet) async throws -> Bool {
         let firewall = firewall(subnet)
         guard let forwards = firewall.rules.forwards else { return try await firewall.ensure() }
-        // The rules that make it safe are there first, and go last.
+        // `route_localnet` is safe only with the firewall rules, so disable it before them and enable it after them.
         if forwards.isEmpty { try await routeLoopback(false, firewall) }
         let hasChanged = try await firewall.ensure()
         if !forwards.isEmpty { try await routeLoopback(true, firewall) }
@@ -177,9 +178,9 @@ package final class ContainerNetwork: Sendable {
         let devices = [configuration.bridge] + Overlay(bridge: configuration.bridge).deviceNames
         let (remote, file) = (firewall.rules.remoteSubnets, "\(configuration.stateDirectory)/loopback-links")
         try await BlockingThreads.run {
-            // Until a reboot, the links are known that it was ever switched on for: a node that left has none now.
+            // The file lists every link enabled since boot, because a departed node's link can't be found from routes.
             let known = ((try? FileSystem.read(file)) ?? "").split(separator: "\n").map(String.init)
-            // Others may have it on for links of their own.
+            // Touch only those links: other software may have enabled `route_localnet` on its own.
             let links = Set((isOn ? try LoopbackRouting.links(to: remote) : []) + known).sorted()
             if isOn, links != known {
                 try FileReplacement.replace(file, with: Array(links.joined(separator: "\n").utf8), mode: 0o600)
@@ -189,7 +190,7 @@ package final class ContainerNetwork: Sendable {
         }
     }
 
-    /// Ethernet's, which the kernel gives a new interface.
+    /// The Ethernet MTU, which is the kernel's default for a new interface.
     private static let ordinaryMTU: UInt32 = 1500
 
     /// The directory that holds one directory per container.
@@ -201,7 +202,7 @@ package final class ContainerNetwork: Sendable {
         "\(directory)/\(id)"
     }
 
-    /// The file the container's namespace is bound at.
+    /// Returns the bind mount path of the container's network namespace.
     package func namespacePath(_ id: String) -> String {
         "\(directory(id))/net"
     }
@@ -210,21 +211,21 @@ package final class ContainerNetwork: Sendable {
         "\(directory(id))/result"
     }
 
-    /// Prepares what all containers share: the directory of namespaces, the bridge with the gateway's address, forwarding, the
-    /// rules of the firewall. Ends plugins of a killed daemon, and throws for a missing plugin before a container needs it.
+    /// Sets up the host: the namespace directory, the bridge, IP forwarding and the firewall rules.
     ///
-    /// Where it throws, the daemon may go on: each attach retries what was not done.
+    /// Also kills orphaned CNI plugins, and throws early if a plugin is missing. The daemon can keep running after an
+    /// error, because each attach retries the remaining setup.
     package func prepare() async throws {
         let directory = directory
         let orphans = try await BlockingThreads.run { try OrphanedPlugins.end(under: directory) }
-        if orphans > 0 { logger.info("ended plugins of an earlier run", metadata: ["stellar.count": "\(orphans)"]) }
+        if orphans > 0 { logger.info("killed orphaned CNI plugins", metadata: ["stellar.count": "\(orphans)"]) }
         try await noting {
             if self.subnet != nil { try await self.prepareHost() }
             _ = try await self.foundNetworks()
         }
     }
 
-    /// Why containers cannot join the network, after the last attempt; nil when they can.
+    /// The error that prevented the last attempt to set up networking, or nil if it succeeded.
     package var problem: String? {
         lastProblem.withLock { $0 }
     }
@@ -262,30 +263,30 @@ package final class ContainerNetwork: Sendable {
         }
     }
 
-    /// Restores what was removed of what ``prepare()`` made: bridge, address, firewall rules.
+    /// Restores the bridge, its address and the firewall rules if something removed them.
     ///
-    /// It costs one short process, as the firewall is read through iptables.
+    /// Each call starts a short-lived iptables process to read the rules.
     package func repair() async throws {
         guard let subnet else { return }
         try await noting {
             try await self.prepareHost()
             try await self.bridge(subnet).ensure()
             let changed = try await self.turn.withUncancelledLock(0) { try await self.ensureFirewall(subnet) }
-            if changed { self.logger.warning("missing firewall rules restored") }
+            if changed { self.logger.warning("restored missing firewall rules") }
             _ = try await self.foundNetworks()
         }
     }
 
-    /// After a change of the firewall: programs change several tables, one after the other.
+    /// The delay before a repair. Firewall tools often change several tables in a row.
     private static let changeTime = Duration.milliseconds(200)
-    /// A program that changes the firewall without pause does not keep the daemon busy.
+    /// The pause after a repair, so that a stream of firewall changes does not keep the daemon busy.
     private static let changePause = Duration.milliseconds(800)
 
-    /// Restores in a moment what other programs remove of the firewall's rules, until cancelled.
+    /// Watches the firewall and restores rules that other software removes. Runs until cancelled.
     package func keepRules() async {
         for await _ in FirewallWatch.changes() {
             try? await Task.sleep(for: Self.changeTime)
-            // Its errors are this node's problem; the next repair tries again.
+            // An error is recorded in `problem`, and the next repair tries again.
             try? await repair()
             try? await Task.sleep(for: Self.changePause)
         }
@@ -311,7 +312,7 @@ package final class ContainerNetwork: Sendable {
         Bridge(configuration.bridge, subnet: subnet, network: configuration.network)
     }
 
-    /// Removes what ``prepare()`` made: the bridge, the rules, the directory of namespaces. All containers must be detached.
+    /// Removes the bridge, the firewall rules and the namespace directory. Detach all containers first.
     package func teardown() async throws {
         if let subnet {
             try await bridge(subnet).remove()
@@ -320,7 +321,7 @@ package final class ContainerNetwork: Sendable {
         try await NetworkNamespace.removeDirectory(directory)
     }
 
-    /// The plugins: searched once, and again when one is missing.
+    /// Returns the cached plugins, searching again if one has gone missing.
     func foundNetworks() async throws -> CNINetworks {
         if let known = networks.withLock({ $0 }), try await BlockingThreads.run({ known.areInstalled }) { return known }
         let found = try await CNINetworks.find(for: configuration, mtu: place.withLock { $0.mtu })

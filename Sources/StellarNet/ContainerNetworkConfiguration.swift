@@ -4,7 +4,7 @@ package import StellarCore
 package struct ContainerNetworkConfiguration: Sendable, Hashable {
     /// The bridge's interface name, at most 15 bytes.
     package var bridge = "stellar0"
-    /// This node's id, the owner of its addresses.
+    /// This node's ID, under which its IP addresses are allocated.
     package var nodeID: String
     /// This node's part of the cluster's network; its first address is the gateway, on the bridge. nil until
     /// ``ContainerNetwork/use(_:)`` sets it.
@@ -15,13 +15,13 @@ package struct ContainerNetworkConfiguration: Sendable, Hashable {
     package var socket: String?
     /// Namespaces are bound at `<stateDirectory>/ns/<id>/net`.
     package var stateDirectory = "/run/stellar"
-    /// The cluster's network, which ``subnet`` is cut from; see ``Bridge/ensure()``.
+    /// The cluster network, which contains ``subnet``. See ``Bridge/ensure()``.
     package var network: IPv4Subnet?
-    /// The directories of CNI plugins, in the order of search.
+    /// The directories to search for CNI plugins, in order.
     package var pluginPaths = CNIPluginPaths.standard
     /// The directory that is searched first for `stellar-cni-ipam`. No other plugin is looked up there.
     package var ownPluginDirectory: String?
-    /// The time limit of one run of a plugin.
+    /// The timeout for each plugin invocation.
     package var pluginTimeout = CNIPlugin.standardTimeout
 
     package init(nodeID: String, subnet: IPv4Subnet?, peerAddress: String, socket: String? = nil) {
@@ -32,13 +32,13 @@ package struct ContainerNetworkConfiguration: Sendable, Hashable {
     }
 }
 
-/// A container's place in the network.
+/// A container's network namespace and addresses.
 package struct NetworkAttachment: Sendable, Hashable {
     /// The container's id.
     package var id: String
-    /// The file its network namespace is bound at, for the OCI specification.
+    /// The bind mount path of the network namespace, for the OCI spec.
     package var namespacePath: String
-    /// Its address on `eth0`; nil with loopback only.
+    /// The IP address of `eth0`, or nil for a loopback-only container.
     package var address: IPv4Address?
     /// The bridge's address; nil with loopback only.
     package var gateway: IPv4Address?

@@ -1,12 +1,12 @@
 import Glibc
 
-/// A system call that failed: the operation, its subject, and why.
+/// A failed system call.
 struct SystemCallError: Error, Hashable, CustomStringConvertible {
     /// errno, positive.
     var number: Int32
     /// The call and its subject, like `mount /run/stellar/ns/a/net`.
     var operation: String
-    /// The kernel's message beyond errno: netlink's extended acknowledgement.
+    /// The message from netlink's extended acknowledgement, if any.
     var detail: String?
 
     init(_ number: Int32, _ operation: String, detail: String? = nil) {
@@ -29,7 +29,7 @@ struct SystemCallError: Error, Hashable, CustomStringConvertible {
         return "\(reason) (\(detail))"
     }
 
-    /// The same as an error for the user.
+    /// The equivalent user-facing error.
     var networkError: NetworkError {
         let code: NetworkError.Code =
             switch number {
@@ -46,7 +46,7 @@ struct SystemCallError: Error, Hashable, CustomStringConvertible {
         return NetworkError(code, description + advice)
     }
 
-    /// Throws for a C helper's `-errno`; returns 0 and above.
+    /// Throws if a C helper returned `-errno`, and otherwise returns its result.
     @discardableResult
     static func check(_ result: Int32, _ operation: @autoclosure () -> String) throws(SystemCallError) -> Int32 {
         guard result >= 0 else { throw SystemCallError(-result, operation()) }

@@ -1,19 +1,19 @@
 import StellarSystem
 
-/// The host's programs that the daemon or its plugins run.
+/// Finds and runs the host binaries that the daemon and its plugins need.
 enum HostPrograms {
-    /// The directories of programs, whatever `PATH` the daemon has: many shells leave the sbin directories out.
+    /// The directories to search. The daemon's `PATH` is ignored, because many shells omit the sbin directories.
     static let directories = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"]
 
-    /// The same as an environment variable.
+    /// ``directories`` as a `PATH` value.
     static let searchPath = directories.joined(separator: ":")
 
-    /// The path of `iptables`; nil where it is not installed.
+    /// Returns the path of `iptables`, or nil if it is not installed.
     static func iptables(in directories: [String] = Self.directories) -> String? {
         directories.lazy.map { "\($0)/iptables" }.first(where: FileSystem.isExecutable)
     }
 
-    /// The path of `iptables`; `iptables-save` and `iptables-restore` are beside it.
+    /// Returns the path of `iptables`. `iptables-save` and `iptables-restore` are in the same directory.
     ///
     /// - Throws: ``NetworkError`` `failedPrecondition` with the package to install.
     @discardableResult
@@ -21,20 +21,20 @@ enum HostPrograms {
         if let path = iptables(in: directories) { return path }
         throw NetworkError(
             .failedPrecondition,
-            "iptables not found in \(directories.joined(separator: ", ")); containers reach the world through it: "
-                + "install Debian's package iptables"
+            "iptables not found in \(directories.joined(separator: ", ")); containers need it for outbound traffic: "
+                + "install the Debian package iptables"
         )
     }
 
-    /// More than the firewall of a host with ten thousand services prints.
+    /// Enough for the `iptables-save` output of a host with ten thousand services.
     private static let outputLimitBytes = 16 << 20
     /// Enough for iptables to wait for its lock and to read ten thousand rules.
     private static let timeLimit = Duration.seconds(20)
 
-    /// Runs a program, and returns what it printed.
+    /// Runs a binary and returns its output.
     ///
-    /// - Parameter command: names it in errors.
-    /// - Throws: ``NetworkError`` with what the program says of itself; CancellationError.
+    /// - Parameter command: The name to use in errors.
+    /// - Throws: ``NetworkError`` with the process's error output, or `CancellationError`.
     static func run(
         _ path: String,
         _ arguments: [String],
@@ -56,7 +56,7 @@ enum HostPrograms {
             throw NetworkError(.internalError, "\(command) failed (\(end)): \(text)")
         case .failed(let reason): throw NetworkError(.internalError, "\(command) \(reason)")
         case .timedOut:
-            throw NetworkError(.deadlineExceeded, "\(command): not finished within \(timeLimit), killed")
+            throw NetworkError(.deadlineExceeded, "\(command) timed out after \(timeLimit) and was killed")
         }
     }
 }

@@ -1,4 +1,4 @@
-/// An error of the host's network.
+/// An error in setting up or using the node's network.
 ///
 /// The message names the object and what to do about it; users see it unchanged. The codes have the names of gRPC's status
 /// codes, which the API returns.

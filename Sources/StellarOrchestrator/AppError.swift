@@ -34,12 +34,12 @@ extension AppError {
     static func superseded(_ app: String, by write: AppVersion.Write, in cache: AppCache) -> AppError {
         guard cache.versions[app]?.command == write else { return superseded(app, by: write, summary: nil) }
         guard let desired = cache.apps[app] else {
-            return AppError(.aborted, "app \(app) was deleted meanwhile, on \(write.origin)")
+            return AppError(.aborted, "app \(app) was deleted during this command, through node \(write.origin)")
         }
         return superseded(app, by: write, summary: desired.commandText)
     }
 
     static func tooManyConflicts(_ app: String) -> AppError {
-        AppError(.aborted, "\(app) keeps being changed from other nodes; try again (see: sctl why \(app))")
+        AppError(.aborted, "too many concurrent changes to \(app) from other nodes; try again (see: sctl why \(app))")
     }
 }

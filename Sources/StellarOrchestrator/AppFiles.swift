@@ -34,14 +34,17 @@ struct AppFiles {
                 guard let bytes = uploads[digest] ?? store.fileTree(digest: digest, app: app)?.encoded else {
                     throw AppError(
                         .failedPrecondition,
-                        "\(name): the app has no content with this digest; deploy an app file that has its \"source\""
+                        "\(name): no stored content matches this digest; deploy an app file that sets its \"source\""
                     )
                 }
                 contents[digest] = bytes
             }
         }
         guard contents.values.reduce(0, { $0 + $1.count }) <= FileTree.maximumSizePerApp else {
-            throw AppError(.invalidArgument, "the files of \(app) have more than \(FileTree.maximumSizePerApp) bytes")
+            throw AppError(
+                .invalidArgument,
+                "the files of \(app) exceed the limit of \(FileTree.maximumSizePerApp) bytes"
+            )
         }
         return contents
     }

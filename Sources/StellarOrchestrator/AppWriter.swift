@@ -37,7 +37,8 @@ struct AppWriter {
         var changes = [Tables.apps.put(desired, at: name)] + claims + history
         if desired?.rollout == nil { changes.append(Tables.confirmed.put(desired, at: name)) }
         guard let written = try await write(changes, of: name, after: basis) else { return nil }
-        context.events.add(name, desired?.commandText ?? "delete")
+        let command = desired?.commandText ?? "delete"
+        context.events.add(name, "received command: \(command)")
         logEvents(from: previous, to: desired)
         // Return the revision just written. The cache may already hold a later command that arrived during the write.
         return AppRecords(revision: written[0], others: [])
@@ -123,22 +124,22 @@ struct AppWriter {
             guard let from = previous.assignment[id], from != node else { continue }
             let reason =
                 switch desired.moves[id]?.reason {
-                case .lost: ", as \(from) is lost"
-                case .drained: ", as \(from) is to be emptied"
-                case .rebalanced: ", as \(from) has more to do"
+                case .lost: " because \(from) failed"
+                case .drained: " because \(from) is being drained"
+                case .rebalanced: " to rebalance the cluster"
                 case nil: ""
                 }
-            events.add("\(id)", "goes from \(from) to \(node)\(reason)")
+            events.add("\(id)", "is moving from \(from) to \(node)\(reason)")
         }
         guard let before = previous.rollout, before != desired.rollout else { return }
         if desired.rollbackReason != previous.rollbackReason, !desired.rollbackReason.isEmpty {
-            events.add(name, "goes back to the version before: \(desired.rollbackReason)")
+            events.add(name, "is rolling back to the previous version: \(desired.rollbackReason)")
         } else if desired.rollout == nil {
-            events.add(name, desired.rollbackReason.isEmpty ? "all replicas have the new version" : "was rolled back")
+            events.add(name, desired.rollbackReason.isEmpty ? "finished updating all replicas" : "was rolled back")
         } else if let rollout = desired.rollout, rollout.state != before.state {
             events.add(
                 name,
-                "the rollout is \(rollout.state.rawValue)\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")"
+                "rollout is \(rollout.state.rawValue)\(rollout.reason.isEmpty ? "" : ": \(rollout.reason)")"
             )
         }
     }

@@ -39,9 +39,9 @@ struct Dispatcher {
             try await agent.apply(records, occasion, progress)
         } ifUnreachable: { id, node in
             guard plan.steps.contains(where: { $0.action == .remove && $0.slot.id == id && $0.node == node.id }) else {
-                return SlotProgress(id: id, node: node.id, state: .waiting, message: node.whatWaits)
+                return SlotProgress(id: id, node: node.id, state: .waiting, message: node.waitingMessage)
             }
-            let message = "\(node.id) removes it when it is reachable again: \(node.standing)"
+            let message = "will be removed when its node is reachable again: \(node.standing)"
             return SlotProgress(id: id, node: node.id, state: .deleting, message: message)
         }
     }

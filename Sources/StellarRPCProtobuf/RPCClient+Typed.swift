@@ -2,9 +2,9 @@ public import StellarRPC
 public import SwiftProtobuf
 
 extension RPCClient {
-    /// One request, one response.
+    /// Makes a unary call and returns the decoded response.
     ///
-    /// - Throws: `RPCError`.
+    /// - Throws: `RPCError` if the call fails or a message cannot be encoded or decoded.
     public func unary<Request: Message, Response: Message>(
         _ method: RPCMethod,
         _ request: Request,
@@ -15,9 +15,10 @@ extension RPCClient {
         return try Response(encoded: response, failing: .internalError)
     }
 
-    /// One request, many responses, read in `body`. Cancels the call if `body` returns before the call has ended.
+    /// Makes a server-streaming call and passes its responses to `body`. The call is cancelled if it is still open when
+    /// `body` exits.
     ///
-    /// - Throws: the error of `body`; `RPCError`.
+    /// - Throws: `RPCError` if the call fails, or any error thrown by `body`.
     public func serverStreaming<Request: Message, Response: Message, R>(
         _ method: RPCMethod,
         _ request: Request,
@@ -34,9 +35,9 @@ extension RPCClient {
         }
     }
 
-    /// Runs a call of any kind in `body`. Cancels the call if `body` returns before the call has ended.
+    /// Starts a call of any kind and passes it to `body`. The call is cancelled if it is still open when `body` exits.
     ///
-    /// - Throws: the error of `body`; `RPCError`.
+    /// - Throws: `RPCError` if the call fails, or any error thrown by `body`.
     public func withCall<Request: Message, Response: Message, R>(
         _ method: RPCMethod,
         sending: Request.Type,
@@ -51,31 +52,31 @@ extension RPCClient {
     }
 }
 
-/// A call whose requests are `Request` and whose responses are `Response`.
+/// A client call in progress that sends and receives protobuf messages.
 public struct RPCTypedCall<Request: Message, Response: Message>: Sendable {
-    /// The call in bytes.
+    /// The underlying untyped call.
     public let call: RPCClientCall
 
-    /// Sends a request; suspends while the server reads slower than the caller writes.
+    /// Sends a request, suspending while the call's send buffer is full.
     public func send(_ request: Request) async throws {
         try await call.send(request.encoded())
     }
 
-    /// Ends the requests.
+    /// Closes the request stream.
     public func finishSending() {
         call.finishSending()
     }
 
-    /// The responses, to be read once.
+    /// The decoded responses, which can be iterated once.
     public var responses: RPCResponses<Response> { RPCResponses(messages: call.responses, code: .internalError) }
 
-    /// The one response of a client-streaming method.
+    /// Waits for the call to end and returns the response of a client-streaming method.
     ///
-    /// - Throws: `RPCError`; `internalError` if there is none.
+    /// - Throws: `RPCError` if the call fails, with code `internalError` if the server sent no response.
     public func response() async throws -> Response {
         var last: Response?
         for try await response in responses { last = response }
-        guard let last else { throw RPCError(.internalError, "the call ended with OK and without a response") }
+        guard let last else { throw RPCError(.internalError, "the call ended with status OK but no response") }
         return last
     }
 }

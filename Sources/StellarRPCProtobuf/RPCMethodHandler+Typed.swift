@@ -2,7 +2,7 @@ public import StellarRPC
 public import SwiftProtobuf
 
 extension RPCMethodHandler {
-    /// One request, one response.
+    /// Creates a unary handler, which takes one request and returns one response.
     public static func unary<Request: Message, Response: Message>(
         _ name: String,
         _ body: @escaping @Sendable (Request, RPCServerCall) async throws -> Response
@@ -12,7 +12,7 @@ extension RPCMethodHandler {
         }
     }
 
-    /// One request, many responses.
+    /// Creates a server-streaming handler, which takes one request and sends any number of responses.
     public static func serverStreaming<Request: Message, Response: Message>(
         _ name: String,
         _ body: @escaping @Sendable (Request, RPCResponseWriter<Response>, RPCServerCall) async throws -> Void
@@ -22,7 +22,7 @@ extension RPCMethodHandler {
         }
     }
 
-    /// Many requests, one response.
+    /// Creates a client-streaming handler, which reads a stream of requests and returns one response.
     public static func clientStreaming<Request: Message, Response: Message>(
         _ name: String,
         _ body: @escaping @Sendable (RPCRequests<Request>, RPCServerCall) async throws -> Response
@@ -33,7 +33,7 @@ extension RPCMethodHandler {
         }
     }
 
-    /// Many requests, many responses, in any order.
+    /// Creates a bidirectional streaming handler, which reads requests and sends responses in any order.
     public static func bidirectional<Request: Message, Response: Message>(
         _ name: String,
         _ body:
@@ -50,7 +50,7 @@ extension RPCMethodHandler {
 public struct RPCResponseWriter<Response: Message>: Sendable {
     let call: RPCServerCall
 
-    /// Sends a response; suspends while the client reads slower than the handler writes.
+    /// Sends a response, suspending while the call's send buffer is full.
     ///
     /// - Throws: `RPCError` if the call has ended.
     public func send(_ response: Response) async throws {

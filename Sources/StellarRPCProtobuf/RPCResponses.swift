@@ -1,7 +1,7 @@
 import StellarRPC
 public import SwiftProtobuf
 
-/// The typed messages of one direction of a call, in order. To be read once.
+/// An ordered stream of decoded messages, which can be iterated once.
 public struct RPCResponses<Element: Message>: AsyncSequence, Sendable {
     let messages: RPCMessages
     let code: RPCCode
@@ -10,7 +10,9 @@ public struct RPCResponses<Element: Message>: AsyncSequence, Sendable {
         var iterator: RPCMessages.AsyncIterator
         let code: RPCCode
 
-        /// - Throws: `RPCError`.
+        /// Returns the next message, or nil at the end of the stream.
+        ///
+        /// - Throws: `RPCError` if the call failed or the message cannot be decoded.
         public mutating func next() async throws -> Element? {
             guard let bytes = try await iterator.next() else { return nil }
             return try Element(encoded: bytes, failing: code)

@@ -4,50 +4,50 @@ import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
-/// The containers, tasks and images of one containerd namespace.
+/// A client for the containers, tasks and images of one containerd namespace.
 ///
-/// All calls share one connection; the first call opens it, and it is reopened when containerd restarts. Every
-/// operation may be repeated after a crash: an object that exists already, or is deleted already, is no error.
+/// All calls share one connection, which opens on first use and reopens if containerd restarts. Every operation is safe
+/// to repeat after a crash: creating an object that exists, or deleting one that does not, is not an error.
 ///
-/// Errors are `RPCError` with the true gRPC code and a message that names the thing and the fix.
+/// Methods throw `RPCError` with the underlying gRPC code and a user-facing message.
 package final class ContainerRuntime: Sendable {
     /// The path of containerd's socket.
     package let address: String
-    /// The containerd namespace that everything happens in.
+    /// The containerd namespace for all operations.
     package let namespace: String
 
     package let client: RPCClient
     package let logger: Logger
-    /// nil if containers get no secrets.
+    /// Provides secrets to containers, or nil if secrets are not supported.
     package let secrets: ContainerSecrets?
     let prepared = PreparedSnapshots()
     let host: HostFacts
 
-    /// For registries.
+    /// The HTTP client for registries.
     let http = CurlClient()
-    let silentServers = SilentServers()
-    /// Leases of pulls under way here.
+    let unresponsiveMirrors = UnresponsiveMirrors()
+    /// The leases of this runtime's pulls in progress.
     let activeLeases = Mutex<Set<String>>([])
-    /// One task at a time unpacks one layer.
+    /// Per-layer lock, held while unpacking.
     let unpacking = KeyedLock<String>()
-    /// One task at a time writes one object into the content store.
+    /// Per-blob lock, held while writing to the content store.
     let writing = KeyedLock<String>()
     /// Per-container lock; see ``holdingCommands(in:_:)``.
     let commandStarts = KeyedLock<String>()
     let storedImages = StoredImageCache()
-    /// The version of the containerd whose events are being read, until the stream ends; nil where it is not known.
+    /// containerd's version, cached while an event subscription is open.
     let subscribedVersion = Mutex<RuntimeVersion?>(nil)
 
-    /// Makes a runtime; the first call connects it.
+    /// Creates a runtime. It connects on the first call.
     ///
     /// - Parameters:
-    ///   - address: the unix socket, `/run/containerd/containerd.sock`, with or without `unix://`.
-    ///   - namespace: the containerd namespace; containerd makes it with its first object.
+    ///   - address: The Unix socket's path, such as `/run/containerd/containerd.sock`, with or without `unix://`.
+    ///   - namespace: The containerd namespace, which containerd creates on first use.
     package convenience init(address: String, namespace: String, secrets: ContainerSecrets? = nil, logger: Logger) {
         self.init(address: address, namespace: namespace, host: .current(), secrets: secrets, logger: logger)
     }
 
-    /// Makes a runtime for a containerd that runs on a node with other facts than this process sees.
+    /// Creates a runtime with explicit host properties, for a containerd whose host differs from this process's view.
     package init(address: String, namespace: String, host: HostFacts, secrets: ContainerSecrets? = nil, logger: Logger)
     {
         let address = address.hasPrefix("unix://") ? String(address.dropFirst(7)) : address
@@ -59,8 +59,8 @@ package final class ContainerRuntime: Sendable {
         self.host = host
     }
 
-    /// The version of the running containerd. While ``events()`` is read the version is cached: containerd cannot be
-    /// replaced without the end of that stream.
+    /// Returns containerd's version. The result is cached while ``events()`` is being read, because replacing
+    /// containerd would end that stream.
     package func version() async throws -> RuntimeVersion {
         if let known = subscribedVersion.withLock({ $0 }) { return known }
         return try await requestVersion()
@@ -76,7 +76,7 @@ package final class ContainerRuntime: Sendable {
         return RuntimeVersion(version: response.version, revision: response.revision)
     }
 
-    /// Ends the connection. Calls under way end first.
+    /// Closes the connection after the calls in progress finish.
     package func close() async {
         await client.close()
         await http.shutdown()

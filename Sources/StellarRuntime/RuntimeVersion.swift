@@ -1,11 +1,10 @@
 /// The version of a running containerd.
 package struct RuntimeVersion: Sendable, Hashable {
-    /// `1.6.20~ds1`, `v2.1.4`: as the distribution writes it.
+    /// The version string, such as `1.6.20~ds1` or `v2.1.4`.
     package var version: String
-    /// The commit it was built of; empty if the distribution omits it.
+    /// The Git commit, or empty if the distribution omits it.
     package var revision: String
 
-    /// Makes a version.
     package init(version: String, revision: String) {
         self.version = version
         self.revision = revision

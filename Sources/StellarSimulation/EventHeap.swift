@@ -1,16 +1,16 @@
-/// Events sorted by time, and events of one moment in the order of insertion, so that a run depends on its seed alone.
+/// A priority queue of events, ordered by time and then by insertion order so that runs are deterministic.
 ///
-/// A simulation spends much of its time here, also in debug builds. There, arrays of whole numbers behind pointers are many
-/// times as fast as an array of entries: so the heap has only times and places, and the events stay where they are.
+/// This is a hot path, also in debug builds, where integer arrays accessed through pointers are much faster than an
+/// array of structs. The heap therefore stores only times and slot numbers, and events never move.
 package struct EventHeap<Event> {
-    /// A binary heap of two columns: when, and below that the number of the insertion with the event's slot.
+    /// The heap as parallel arrays: the event time, and a tiebreaker that packs the insertion number and the slot.
     private var times: [Int] = []
     private var places: [Int] = []
     private var events: [Event?] = []
     private var freeSlots: [Int] = []
     private var number = 0
 
-    /// 16 million events at a time, and 500 billion in a run.
+    /// Allows 16 million pending events, and 500 billion in a run.
     private static var slotBits: Int { 24 }
 
     package init() {}
@@ -61,7 +61,7 @@ private struct HeapColumns {
     var places: UnsafeMutablePointer<Int>
     var count: Int
 
-    /// Moves the last element up to its place.
+    /// Sifts the last element up.
     func rise() {
         let (time, place) = (times[count - 1], places[count - 1])
         var index = count - 1
@@ -74,7 +74,7 @@ private struct HeapColumns {
         (times[index], places[index]) = (time, place)
     }
 
-    /// Takes the first element out: the last one moves down from there to its place.
+    /// Removes the first element by sifting the last element down from the root.
     func sink() {
         let (time, place) = (times[count - 1], places[count - 1])
         var index = 0

@@ -1,10 +1,10 @@
 import StellarGossip
 
-/// Checks the guarantees. Nothing here changes the run.
+/// Checks the protocol's guarantees without affecting the run.
 ///
-/// A live node may be declared dead only while the cluster is disturbed, that is outside of the design: while links are
-/// cut or clogged, more datagrams are lost than ``SimulationBounds/loss``, or datagrams are too big for the path; and
-/// as long afterwards as a suspicion of that time can last. A single node is disturbed if it stood still for too long.
+/// A live node may be declared dead only during a disturbance or within one suspicion timeout after it. The cluster is
+/// disturbed while links are cut or clogged, packet loss exceeds ``SimulationBounds/loss``, or datagrams exceed the
+/// path MTU. A single node is disturbed if it was paused for too long.
 extension GossipSimulation {
     /// How long after a disturbance it may still cause a false death.
     private var aftermath: Int64 {
@@ -68,7 +68,7 @@ extension GossipSimulation {
         guard nodes[index].isUp, !nodes[index].everLeft, isUndisturbed(index) else { return false }
         let since = time - nodes[index].changed
         if nodes[index].isPaused { return since < pauseLimit }
-        // A node that restarted recently may still be judged by its earlier life.
+        // Peers may still hold state from before the node's recent restart.
         return nodes[index].life == 0 || since > aftermath
     }
 

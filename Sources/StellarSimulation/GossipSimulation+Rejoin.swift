@@ -1,7 +1,6 @@
 import StellarGossip
 
-/// Drives each node's `Rejoin` as the node's driver does: it gets every event, starts the attempts that are due, and is
-/// saved and loaded by the next life.
+/// Drives each node's `Rejoin` machine as the real driver does, including saving known peers across restarts.
 extension GossipSimulation {
     mutating func beginRejoin(_ index: Int, declared peer: Int?, known: [KnownPeer]) {
         let now = localNow(index)
@@ -45,7 +44,7 @@ extension GossipSimulation {
         }
     }
 
-    /// Takes the result of a push/pull that is over, or that can never complete.
+    /// Records the result of a push/pull that has finished or can never complete.
     mutating func conclude(_ attempt: Int?, of index: Int, life: Int, isAnswered: Bool) {
         guard let attempt, let made = attempts.removeValue(forKey: attempt), nodes[index].life == life,
             nodes[index].isUp, let endpoint = GossipEndpoint(made.address.description)

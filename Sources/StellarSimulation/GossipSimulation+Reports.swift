@@ -1,9 +1,8 @@
 package import StellarGossip
 
-/// What a larger simulation needs of this one: it runs the events of both in the order of their times, and gets what the
-/// machines report to their drivers.
+/// Hooks for embedding this simulation in a larger one, which interleaves its events and receives its reports.
 extension GossipSimulation {
-    /// What a node's machine reports.
+    /// An event or message reported by a node's membership machine.
     package enum Report: Sendable {
         case event(GossipEvent)
         /// A user message of another node.

@@ -2,11 +2,11 @@ import StellarGossip
 import StellarStore
 import StellarSystem
 
-/// Runs the cluster: one event after the other. Events cause effects, which cause later events.
+/// The simulation's event loop.
 extension GossipSimulation {
-    /// Datagrams that the socket's buffer of a stopped process holds.
+    /// The number of datagrams that a paused process's socket buffer holds.
     private static let receiveBuffer = 1000
-    /// How often a blocked stream tries again.
+    /// The minimum retry interval of a blocked stream, in nanoseconds.
     static let streamRetry: Int64 = 100_000_000
 
     /// Runs for a time.
@@ -127,8 +127,7 @@ extension GossipSimulation {
         return isOpen ? .open : .blocked
     }
 
-    /// Repeats an event of a stream, until its time-out: after as long again as it has already waited, like TCP (RFC 6298,
-    /// section 5.5).
+    /// Reschedules a stream event with exponential backoff, like TCP (RFC 6298, section 5.5).
     ///
     /// - Returns: false after the time-out.
     private mutating func retry(_ event: Event, since start: Int64, until end: Int64) -> Bool {
@@ -273,8 +272,8 @@ extension GossipSimulation {
 }
 
 extension GossipSimulation {
-    /// Whether all of `group` see exactly each other, as they are: alive, at their address, with their metadata and
-    /// their own incarnation.
+    /// Returns whether the nodes in `group` see exactly each other as alive, with current addresses, metadata and
+    /// incarnations.
     package func agree(_ group: [Int]) -> Bool {
         // First a quick check, which mostly fails.
         guard group.allSatisfy({ nodes[$0].machine.presentCount == group.count }) else { return false }

@@ -1,18 +1,18 @@
 package import StellarGossip
 
-/// A cluster of shipped membership machines in one thread, on a simulated network and with simulated clocks. One seed
-/// determines the run.
+/// A deterministic, single-threaded simulation of a gossip cluster, with a simulated network and clocks.
 ///
-/// Every datagram goes through the shipped codec, as bytes. A stream is one whole exchange, which waits while the link
-/// is blocked, as TCP does, until its time-out.
+/// Nodes run the production membership machine, and every datagram passes through the production codec. A stream is
+/// modeled as a single exchange that waits, like TCP, while its link is blocked.
 ///
-/// This file has what a scenario can do to the cluster. `+Running` runs it, `+Checks` checks the guarantees.
+/// This file contains the actions available to scenarios. See `+Running` for the event loop and `+Checks` for the
+/// guarantees.
 package struct GossipSimulation {
     package internal(set) var nodes: [Node] = []
     package var network = SimulatedNetwork() {
         didSet { noteDesign() }
     }
-    /// Of the first nodes; the others are called by their numbers: `n3`.
+    /// Names for the first nodes. The remaining nodes are named by index, such as `n3`.
     package var names: [String] = []
     package let configuration: GossipConfiguration
     package let codec: PacketCodec
@@ -20,9 +20,9 @@ package struct GossipSimulation {
     package internal(set) var time: Int64 = 0
     /// The events of all nodes about each other.
     package internal(set) var observations: [Observation] = []
-    /// Switch it off if the observations of thousands of nodes would fill the memory.
+    /// Whether to record ``observations``. Disable this for very large clusters to save memory.
     package var keepsObservations = true
-    /// Whether it keeps what the machines report to their drivers, for ``takeReports()``.
+    /// Whether to record reports for ``takeReports()``.
     package var keepsReports = false
     var reports: [(node: Int, report: Report)] = []
     package internal(set) var datagrams = 0
@@ -30,15 +30,15 @@ package struct GossipSimulation {
     package internal(set) var messages = 0
     /// A digest of the whole run, to compare runs (FNV-1a, a word at a time).
     package internal(set) var trace: UInt64 = 0xCBF2_9CE4_8422_2325
-    /// nil: nothing is checked.
+    /// The guarantee checker, or nil to skip checks.
     package var checks: SimulationChecks?
 
-    /// Whether nodes look for lost peers. Without it they behave like memberlist nodes.
+    /// Whether nodes reconnect to lost peers. If `false`, they behave like memberlist nodes.
     package let rejoins: Bool
 
     var events = EventHeap<Event>()
     var random: SplitMix64
-    /// The node that has the n-th address.
+    /// The node index for each address number.
     var nodeOfAddress: [Int] = []
     /// Running attempts to reach a lost peer.
     var attempts: [Int: Rejoin.Attempt] = [:]
@@ -58,7 +58,7 @@ package struct GossipSimulation {
 
     enum Event: Sendable {
         case wake(Int, life: Int)
-        /// Addresses, not nodes: the node that has the address then gets it.
+        /// A datagram between two addresses. It goes to whichever node has the destination address on arrival.
         case datagram(to: Int, from: Int, bytes: [UInt8])
         case exchange(from: Int, life: Int, to: Int, isJoin: Bool, end: Int64, attempt: Int?)
         case streamPing(from: Int, life: Int, to: Int, sequence: UInt32, end: Int64)
@@ -131,7 +131,7 @@ package struct GossipSimulation {
         exchange(from: index, to: nodes[peer].address, isJoin: true)
     }
 
-    /// Ends a node's process; its state in memory is lost.
+    /// Kills a node's process, losing its in-memory state.
     package mutating func crash(_ index: Int) {
         guard nodes[index].isUp else { return }
         nodes[index].isUp = false
@@ -143,7 +143,7 @@ package struct GossipSimulation {
         crashStore(index)
     }
 
-    /// Starts a crashed node again. Its new life knows the peers that the earlier one saved.
+    /// Restarts a crashed node with the peers that it saved.
     package mutating func restart(_ index: Int, joining peer: Int, atNewAddress: Bool = false) {
         let known = savedPeers(index)
         var own = nodes[index].random
@@ -213,8 +213,8 @@ package struct GossipSimulation {
         drain(index)
     }
 
-    /// Replaces a node's machine with an earlier one, like a virtual machine that is set back to a snapshot. No
-    /// guarantee holds then: it proves that the checks notice.
+    /// Replaces a node's machine with an earlier copy, like restoring a VM snapshot. This deliberately violates the
+    /// guarantees, in order to test the checks.
     package mutating func setBack(_ index: Int, to machine: MembershipMachine) {
         nodes[index].machine = machine
         drain(index)
@@ -234,7 +234,7 @@ package struct GossipSimulation {
 
     package func name(_ index: Int) -> String { index < names.count ? names[index] : "n\(index)" }
 
-    /// The node of a name.
+    /// Returns the index of the node with the given name.
     func index(named name: String) -> Int? {
         guard let index = names.firstIndex(of: name) ?? Int(name.dropFirst()), nodes.indices.contains(index) else {
             return nil

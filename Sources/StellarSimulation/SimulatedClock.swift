@@ -1,7 +1,6 @@
-/// The clock of one node. It runs a little too fast or too slow, and can jump ahead, like a clock that counts the time
-/// of a suspended computer. Like the monotonic clock that it simulates, it never goes back.
+/// A node's monotonic clock. It can drift, and can jump forward as if the host had been suspended.
 package struct SimulatedClock: Sendable {
-    /// Seconds of this clock in one real second.
+    /// The clock's speed relative to real time.
     package private(set) var rate = 1.0
     /// A real moment, and the time of this clock then.
     private var realAnchor: Int64

@@ -2,23 +2,23 @@
 package struct SimulatedNetwork: Sendable {
     /// The probability that a datagram is lost, in each direction.
     package var loss = 0.0
-    /// The probability that it arrives twice.
+    /// The probability that a datagram is duplicated.
     package var duplication = 0.0
     /// The shortest delay from one node to another.
     package var latency = Duration.microseconds(200)
     /// The average additional delay, mostly small and sometimes three times as much, so that datagrams overtake each
     /// other.
     package var jitter = Duration.microseconds(300)
-    /// The probability that a datagram is a late one. The delays of late ones have no average: they are Pareto
-    /// distributed with α = 1, half of them twice as late as any other, one in a hundred a hundred times.
+    /// The probability that a datagram gets a heavy-tailed delay. These delays follow a Pareto distribution with α = 1:
+    /// half are at least doubled, and 1% are multiplied by 100 or more.
     package var tail = 0.0
-    /// The longest delay of a late one.
+    /// The upper bound on a heavy-tailed delay.
     package var longestDelay = Duration.seconds(10)
-    /// Bytes that a datagram may have (the path's MTU, less the headers of IP and UDP); longer ones are lost.
+    /// The maximum UDP payload in bytes (the path MTU minus the IP and UDP headers). Larger datagrams are dropped.
     package var maximumDatagram = 1472
     /// The probability that a stream breaks after its first half: the peer has the request, and no response comes back.
     package var streamBreaks = 0.0
-    /// The group of each node; nothing passes from one group to another. Empty: all are in one group.
+    /// The partition that each node belongs to. No traffic passes between partitions. Empty means no partition.
     package var groups: [Int: Int] = [:]
     /// Links that are cut in one direction.
     package var cut: Set<Link> = []
@@ -48,7 +48,7 @@ package struct SimulatedNetwork: Sendable {
         !clogged.isEmpty && clogged.contains(Link(from: from, to: to))
     }
 
-    /// How often a datagram arrives; 0 if it is lost.
+    /// Returns the number of copies of a datagram that arrive, or 0 if it is lost.
     func copies(from: Int, to: Int, bytes: Int, using random: inout SplitMix64) -> Int {
         guard connects(from, to), bytes <= maximumDatagram, !random.chance(loss) else { return 0 }
         return random.chance(duplication) ? 2 : 1
@@ -65,10 +65,10 @@ package struct SimulatedNetwork: Sendable {
 }
 
 extension SplitMix64 {
-    /// In 0..<1.
+    /// Returns a uniform random number in `0..<1`.
     package mutating func fraction() -> Double { Double(next() >> 11) * 0x1p-53 }
 
-    /// True with this probability.
+    /// Returns `true` with the given probability.
     package mutating func chance(_ probability: Double) -> Bool { probability > 0 && fraction() < probability }
 }
 

@@ -13,16 +13,16 @@ extension GossipSimulation {
         package internal(set) var store: SimulatedStore?
         package internal(set) var isUp = true
         package internal(set) var isPaused = false
-        /// It left the cluster in this life.
+        /// Whether the node has left the cluster since it last started.
         package internal(set) var hasLeft = false
         var everLeft = false
         var clock: SimulatedClock
         var random: SplitMix64
-        /// The wake-up that counts; other queued wake-ups are stale.
+        /// The time of the current wake-up. Any other queued wake-up is stale.
         var wake: Int64 = .max
         /// Datagrams that came while it was paused.
         var waiting: [Event] = []
-        /// Counts its lives: events for an earlier life do not concern a later one.
+        /// The restart count, used to discard events meant for an earlier process.
         var life = 0
         /// When it last started, crashed, paused or resumed.
         var changed: Int64

@@ -26,16 +26,16 @@ package struct SimulationChecks: Sendable {
         }
     }
 
-    /// The bounds of the settings that the nodes should have. A test that gives the nodes others must see violations.
+    /// The bounds for the intended configuration. Running nodes with other settings should produce violations.
     package let bounds: SimulationBounds
     package private(set) var violations: [Violation] = []
-    /// How much was checked: a check that never ran proves nothing.
+    /// Counts of the checks performed, so that tests can verify that they ran.
     package internal(set) var deathsSeen = 0
     package internal(set) var crashesNoticed = 0
 
     /// For each node, the incarnation of each other node that it last knew; 0 if none.
     var seen: [[UInt32]] = []
-    /// The highest incarnation that each node ever had, and the one of its present life.
+    /// Each node's highest incarnation ever, and its incarnation since the last restart.
     var highest: [UInt32] = []
     var own: [UInt32] = []
     /// When the cluster was last disturbed; `max` while it is.
@@ -70,7 +70,7 @@ package struct SimulationChecks: Sendable {
         violations.append(Violation(rule: rule, time: time, detail: detail))
     }
 
-    /// Stops comparing what a node knew of another with what it will know.
+    /// Clears the recorded incarnation that `node` last saw for `subject`.
     mutating func forget(_ node: Int, _ subject: Int) {
         if seen[node].count > subject { seen[node][subject] = 0 }
     }

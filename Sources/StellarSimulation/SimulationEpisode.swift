@@ -1,14 +1,14 @@
 import StellarGossip
 
-/// A fault, or a change, that a cluster goes through.
+/// A fault or change applied to a simulated cluster.
 package enum SimulationEpisode: Sendable, Hashable {
-    /// No fault: every death in it would be false.
+    /// No fault. Any death reported in this period is a false positive.
     case calm(Duration)
     /// Nodes crash, all others notice, and they restart, some under another address.
     case crashes(Int)
     /// Nodes crash and restart before the others notice.
     case restarts(Int, within: Duration)
-    /// A part of the nodes is cut off from the others, in both directions.
+    /// A network partition separates some nodes from the rest.
     case split(Int, Duration)
     /// Single links are cut in one direction each.
     case cuts(Int, Duration)
@@ -21,7 +21,7 @@ package enum SimulationEpisode: Sendable, Hashable {
     case clockSteps(Int, Duration)
     /// The network loses more datagrams than the bound allows.
     case loss(Double, Duration)
-    /// The path carries only smaller datagrams.
+    /// The path MTU is reduced.
     case narrow(Int, Duration)
     /// Nodes leave, crash, and restart.
     case leaves(Int)

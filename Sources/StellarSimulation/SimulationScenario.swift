@@ -1,7 +1,8 @@
 package import StellarGossip
 
-/// One run, determined by a seed: the number of nodes, their settings, their network, and the episodes they go through.
-/// After each episode all faults end, and all views must become equal.
+/// A simulation run whose cluster size, settings, network and episodes are derived from a seed.
+///
+/// After each episode all faults are removed, and the nodes' views must converge.
 package struct SimulationScenario: Sendable {
     package let seed: UInt64
     package let nodes: Int
@@ -134,7 +135,7 @@ package struct SimulationScenario: Sendable {
 }
 
 extension SimulationScenario: CustomStringConvertible {
-    /// The scenario in words, for failures.
+    /// A description of the scenario, for failure messages.
     package var description: String {
         let loss = Int(network.loss * 100)
         let steps = episodes.map { "\($0)" }.joined(separator: "; ")

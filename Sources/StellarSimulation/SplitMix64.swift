@@ -1,9 +1,8 @@
-/// Random numbers that are the same in every run with the same seed (Steele, Lea, Flood: "Fast splittable pseudorandom number
+/// A seeded, deterministic random number generator (Steele, Lea, Flood: "Fast splittable pseudorandom number
 /// generators", 2014).
 package struct SplitMix64: RandomNumberGenerator, Sendable {
     private var state: UInt64
 
-    /// A generator with a seed.
     package init(seed: UInt64) {
         state = seed
     }

@@ -144,7 +144,7 @@ final class SimulatedLife: @unchecked Sendable {  // why: one thread runs a simu
     /// The daemon, or nil until it has loaded its state from disk.
     var daemon: SimulatedDaemon?
     var database: Database?
-    var report: (@Sendable (StoreGossipNews) -> Void)?
+    var report: (@Sendable (StoreGossipEvent) -> Void)?
     /// Tells the orchestrator that gossip's member list has changed.
     let nodeChanges = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
     private(set) var disk: DiskExecutor

@@ -9,7 +9,7 @@ struct SimulatedStoreGossip: StoreGossip {
     let life: SimulatedLife
     let cluster: ClusterSimulation
 
-    func listen(_ report: @escaping @Sendable (StoreGossipNews) -> Void) async {
+    func listen(_ report: @escaping @Sendable (StoreGossipEvent) -> Void) async {
         life.report = report
         for view in cluster.views(of: life.index) where !view.isSelf {
             report(view.status == .alive || view.status == .suspect ? .alive(view.id) : .lost(view.id))

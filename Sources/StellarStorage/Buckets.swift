@@ -1,4 +1,4 @@
-/// Keys and bytes in named buckets, inside a transaction.
+/// A key-value store with named buckets, used inside a transaction.
 ///
 ///     try await database.write { connection in
 ///         try Buckets(connection).set("ips.node.app.web.0", in: "stellar.v1.services.network", to: bytes)
@@ -14,12 +14,12 @@ package struct Buckets {
 
     private let connection: Connection
 
-    /// The buckets as the transaction of `connection` sees them.
+    /// Accesses the buckets in the transaction of `connection`.
     package init(_ connection: Connection) {
         self.connection = connection
     }
 
-    /// The value of a key, or nil where there is none.
+    /// Returns the value of a key, or nil if it does not exist.
     package func value(_ key: String, in bucket: String) throws -> [UInt8]? {
         let rows = try connection.rows(
             "SELECT value FROM buckets WHERE bucket = ?1 AND key = ?2",
@@ -30,7 +30,7 @@ package struct Buckets {
         return bytes
     }
 
-    /// Sets the value of a key. A bucket exists when it has a key.
+    /// Sets the value of a key. Buckets are created implicitly.
     package func set(_ key: String, in bucket: String, to value: [UInt8]) throws {
         try connection.execute(
             "INSERT INTO buckets VALUES (?1, ?2, ?3) ON CONFLICT (bucket, key) DO UPDATE SET value = excluded.value",
@@ -40,12 +40,12 @@ package struct Buckets {
         )
     }
 
-    /// Removes a key; one that does not exist is fine.
+    /// Removes a key if it exists.
     package func remove(_ key: String, in bucket: String) throws {
         try connection.execute("DELETE FROM buckets WHERE bucket = ?1 AND key = ?2", .text(bucket), .text(key))
     }
 
-    /// The entries whose key begins with `prefix`, by the bytes of their keys.
+    /// Returns the entries whose keys start with `prefix`, sorted bytewise by key.
     package func entries(in bucket: String, prefix: String = "") throws -> [Entry] {
         var entries: [Entry] = []
         try connection.each(

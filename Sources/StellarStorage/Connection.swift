@@ -13,11 +13,11 @@ package enum StorageValue: Sendable, Hashable {
     case blob([UInt8])
 }
 
-/// The open file, handed to the bodies of ``Database/read(_:)`` and ``Database/write(durability:_:)``.
+/// An open SQLite connection, passed to the closures of ``Database/read(_:)`` and ``Database/write(durability:_:)``.
 ///
-/// It lives on the database's thread and must not leave the body. Statements are prepared once and kept.
+/// It is confined to the database's thread and must not escape the closure. Prepared statements are cached.
 package final class Connection {
-    /// Every statement of this project fits; a caller that builds SQL from values would hit this and should not.
+    /// Enough for all of Stellar's statements. Only SQL that is built from values, which is a bug, would exceed it.
     static let maximumCachedStatements = 128
 
     /// SQLITE_IOERR_SHMSIZE, a macro that is not imported.
@@ -40,7 +40,7 @@ package final class Connection {
                 throw StorageError(error.code, "cannot create \(path): \(error.message)")
             }
         }
-        // SQLite would let everybody read it; what stands in the apps is for their owner. Its other files get its mode.
+        // Create the file first, because SQLite would make it world-readable. Its other files inherit this mode.
         let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         if descriptor >= 0 {
             fchmod(descriptor, 0o600)
@@ -69,7 +69,7 @@ package final class Connection {
         handle = nil
     }
 
-    /// Runs a statement that returns no rows, or whose rows do not matter.
+    /// Runs a statement and ignores any rows.
     package func execute(_ sql: String, _ values: StorageValue...) throws {
         try execute(sql, values)
     }
@@ -78,7 +78,7 @@ package final class Connection {
         try each(sql, values) { _ in false }
     }
 
-    /// The rows of a statement, each as its columns.
+    /// Runs a query and returns its rows as arrays of columns.
     package func rows(_ sql: String, _ values: StorageValue...) throws -> [[StorageValue]] {
         var rows: [[StorageValue]] = []
         try each(sql, values) { row in
@@ -137,7 +137,7 @@ package final class Connection {
         }
         var statement: OpaquePointer?
         try check(sqlite3_prepare_v3(handle, sql, -1, UInt32(SQLITE_PREPARE_PERSISTENT), &statement, nil), sql)
-        guard let statement else { throw StorageError(.statement, "\(sql): not a statement") }
+        guard let statement else { throw StorageError(.statement, "invalid SQL statement: \(sql)") }
         statements[sql] = statement
         return statement
     }
@@ -176,11 +176,11 @@ package final class Connection {
 
     private func failure(_ code: Int32, _ sql: String) -> StorageError {
         let reason = String(cString: sqlite3_errmsg(handle))
-        // Growing the shared memory file fails so on a full disk; of what SQLite itself writes it says FULL.
+        // On a full disk, growing the shared memory file fails with this code instead of SQLITE_FULL.
         if code == Self.sharedMemorySizeFailed { return failure(SQLITE_FULL, sql) }
         switch code & 0xff {
         case SQLITE_CORRUPT, SQLITE_NOTADB: return StorageError(.corrupt, reason)
-        case SQLITE_FULL: return StorageError(.full, "no space left on the disk of \(path); free some")
+        case SQLITE_FULL: return StorageError(.full, "cannot write \(path): no space left on the disk; free some space")
         default: return StorageError(.statement, "\(path): \(reason), in: \(sql)")
         }
     }

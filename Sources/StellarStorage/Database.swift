@@ -1,15 +1,15 @@
-/// One SQLite file, owned by one thread.
+/// A SQLite database that runs on a dedicated thread.
 ///
-/// Every statement runs on the thread of this actor's executor, so that no wait for the disk ever holds a thread of the
-/// cooperative pool, and so that transactions need no lock: they are serial by construction. The file is in WAL mode
-/// with `synchronous=FULL`: what ``write(durability:_:)`` has returned from survives `kill -9` and power loss.
+/// All statements run on this actor's own executor, so disk waits never block the cooperative thread pool, and
+/// transactions are serial without a lock. The file uses WAL mode with `synchronous=FULL`: once a durable
+/// ``write(durability:_:)`` returns, its data survives `kill -9` and power loss.
 package actor Database {
-    /// What is certain when a write returns.
+    /// The guarantee that holds when a write returns.
     package enum Durability: Sendable {
-        /// The write is on the disk.
+        /// The write is on disk.
         case durable
-        /// The write is visible and ordered before every later one, but reaches the disk with the next durable write:
-        /// for facts that are derived again after a crash.
+        /// The write is visible and ordered before later writes, but reaches the disk only with the next durable write.
+        /// Use it for data that can be rebuilt after a crash.
         case lazy
     }
 
@@ -24,13 +24,13 @@ package actor Database {
         self.executor = executor
     }
 
-    /// Opens the file, creating it and its tables where they are missing, and checks it.
+    /// Opens and checks the database, creating the file and its tables if necessary.
     ///
     /// - Parameters:
     ///   - path: The file; its directory must exist. Beside it SQLite keeps `<path>-wal` and `<path>-shm`. A new
     ///     database also gets a key file; see ``StorageKeys``.
-    ///   - schema: The tables that it has.
-    ///   - executor: Runs the statements, one at a time; nil is a thread of the file's own.
+    ///   - schema: The database's tables.
+    ///   - executor: A serial executor for the statements, or nil to start a dedicated thread.
     /// - Throws: ``StorageError`` with `cannotOpen`, `corrupt` (the file fails `PRAGMA quick_check`), `key`,
     ///   `olderSchema` or `newerSchema`. The file is never altered in these cases.
     package static func open(
@@ -50,13 +50,13 @@ package actor Database {
         self.connection = connection
     }
 
-    /// Runs statements that only read, on one consistent state.
+    /// Runs read-only statements on a consistent snapshot.
     package func read<Result: Sendable>(_ body: @Sendable (Connection) throws -> Result) throws -> Result {
         let connection = try opened()
         return try connection.transaction("BEGIN", body)
     }
 
-    /// Runs statements as one transaction: all of them, or, when `body` throws, none.
+    /// Runs statements in one transaction, which is rolled back if `body` throws.
     package func write<Result: Sendable>(
         durability: Durability = .durable,
         _ body: @Sendable (Connection) throws -> Result
@@ -91,12 +91,12 @@ package actor Database {
 
     /// Checks every page and index.
     ///
-    /// - Returns: What SQLite complains about; empty when the file is sound.
+    /// - Returns: The problems that SQLite reports; empty if the file is intact.
     package func integrityProblems() throws -> [String] {
         try opened().integrityProblems(thorough: true)
     }
 
-    /// Writes the log back into the file and closes it. Later calls throw `closed`.
+    /// Checkpoints the write-ahead log and closes the file. Later calls throw `closed`.
     package func close() {
         connection?.close()
         connection = nil

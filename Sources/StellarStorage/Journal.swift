@@ -1,19 +1,19 @@
-/// What is being done to the host, written down before it is done.
+/// An intent log of operations on the host, written before each operation starts.
 ///
-/// One entry per subject (for the daemon: a container id). An entry says "from here on the host may hold parts of this";
-/// it goes when the work is whole, or wholly undone. What is in the journal when a process starts is what a crash
-/// interrupted.
+/// There is one entry per subject, which for the daemon is a container id. An entry means that the host may hold a
+/// partial result, and is removed once the operation is complete or fully undone. Entries that exist at startup belong
+/// to operations that a crash interrupted.
 package struct Journal {
-    /// Something begun and not known to be finished.
+    /// An operation that has started and is not known to have finished.
     package struct Entry: Sendable, Hashable {
-        /// What it is done to.
+        /// The target of the operation.
         package var subject: String
-        /// What is done.
+        /// The name of the operation.
         package var operation: String
-        /// What is needed to finish or undo it.
+        /// The data needed to finish or undo the operation.
         package var detail: [UInt8]
 
-        /// An entry.
+        /// Creates an entry.
         package init(subject: String, operation: String, detail: [UInt8] = []) {
             self.subject = subject
             self.operation = operation
@@ -23,12 +23,12 @@ package struct Journal {
 
     private let connection: Connection
 
-    /// The journal as the transaction of `connection` sees it.
+    /// Accesses the journal in the transaction of `connection`.
     package init(_ connection: Connection) {
         self.connection = connection
     }
 
-    /// Writes an entry, in the place of an earlier one about the same subject.
+    /// Writes an entry, replacing any earlier one with the same subject.
     package func begin(_ entry: Entry) throws {
         try connection.execute(
             """
@@ -41,12 +41,12 @@ package struct Journal {
         )
     }
 
-    /// Removes the entry about a subject; none is fine.
+    /// Removes a subject's entry if it exists.
     package func finish(_ subject: String) throws {
         try connection.execute("DELETE FROM journal WHERE subject = ?1", .text(subject))
     }
 
-    /// All entries, by subject.
+    /// Returns all entries, sorted by subject.
     package func entries() throws -> [Entry] {
         try connection.rows("SELECT subject, operation, detail FROM journal ORDER BY subject").compactMap { row in
             guard row.count == 3, case .text(let subject) = row[0], case .text(let operation) = row[1],

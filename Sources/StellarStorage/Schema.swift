@@ -44,7 +44,8 @@ package struct Schema: Sendable {
         guard found == format else {
             throw StorageError(
                 .newerSchema,
-                "\(path) has format \(found), this version reads up to \(format); install the newer version again"
+                "\(path) has format \(found), but this version only reads formats up to \(format); "
+                    + "reinstall the newer version"
             )
         }
     }
@@ -67,7 +68,7 @@ package struct Schema: Sendable {
         } catch let error as StorageError where error.code == .corrupt {
             throw StorageError(
                 .corrupt,
-                "\(path) is damaged (\(error.message)); move it and its -wal and -shm files away, or restore a copy"
+                "\(path) is damaged (\(error.message)); move it and its -wal and -shm files away, or restore a backup"
             )
         }
     }

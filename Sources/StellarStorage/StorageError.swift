@@ -1,4 +1,4 @@
-/// Why the storage could not do what it was asked.
+/// An error from the local database.
 package struct StorageError: Error, Sendable, CustomStringConvertible {
     /// The kind of failure. New kinds may be added.
     package struct Code: Sendable, Hashable {
@@ -20,13 +20,13 @@ package struct StorageError: Error, Sendable, CustomStringConvertible {
         package static let closed = Code(name: "closed")
         /// A statement failed.
         package static let statement = Code(name: "statement")
-        /// The thread that should own the database could not be started.
+        /// The database's thread could not be started.
         package static let thread = Code(name: "thread")
     }
 
     /// The kind of failure.
     package var code: Code
-    /// What failed, on which file or statement, and SQLite's words for it.
+    /// A description of the failure, with the file or statement and SQLite's message.
     package var message: String
 
     init(_ code: Code, _ message: String) {

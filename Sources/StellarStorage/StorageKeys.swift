@@ -66,12 +66,13 @@ package struct StorageKeys: Sendable {
     package var missingKey: StorageError {
         StorageError(
             .key,
-            "cannot decrypt the database: \(path) \(all.isEmpty ? "is missing" : "does not have its key"). "
-                + "Restore the key file that belongs to this database; see \"Backup\" in Docs/Operations.md"
+            "cannot decrypt the database: \(path) \(all.isEmpty ? "is missing" : "does not contain the right key"). "
+                + "Restore the key file that belongs to this database; "
+                + "see \"Back up the cluster state\" in Docs/Guides/Nodes.md"
         )
     }
 
-    /// Not injected: keys and nonces never leave the disk, so they cannot change the course of a simulation.
+    /// The generator is not injected, because keys and nonces only affect the file and cannot influence a simulation.
     private static func random(count: Int) throws(StorageError) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: count)
         guard getentropy(&bytes, count) == 0 else { throw StorageError(.key, "the kernel returned no random bytes") }

@@ -1,9 +1,10 @@
 import Glibc
 import Synchronization
 
-/// A serial executor with one thread of its own, for calls that block.
+/// A serial executor with a dedicated thread, for blocking calls.
 ///
-/// The thread sleeps in `read` on a pipe whose bytes stand for "there may be jobs"; it ends when the executor goes.
+/// The thread blocks in `read` on a pipe, where each byte signals that jobs may be queued. It exits when the executor
+/// is deallocated.
 final class ThreadExecutor: SerialExecutor {
     private let queue: Queue
 
@@ -17,12 +18,13 @@ final class ThreadExecutor: SerialExecutor {
     }
 
     func enqueue(_ job: consuming ExecutorJob) {
-        // The executor rides along so that it outlives the job that may drop the last reference to its actor.
+        // Retain the executor until the job has run, because the job may drop the last reference to its actor.
         queue.append(UnownedJob(job), on: self)
     }
 }
 
-/// What the executor and its thread share. The thread holds this alone, never the executor, so that the executor can go.
+/// The state shared by the executor and its thread. The thread retains only this, so that the executor can be
+/// deallocated.
 private final class Queue: Sendable {
     private struct Item {
         var job: UnownedJob
@@ -43,7 +45,7 @@ private final class Queue: Sendable {
         guard pipe(&ends) == 0 else {
             throw StorageError(
                 .thread,
-                "cannot make a pipe for the storage thread: \(String(cString: strerror(errno)))"
+                "cannot create a pipe for the storage thread: \(String(cString: strerror(errno)))"
             )
         }
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }

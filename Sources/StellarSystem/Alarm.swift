@@ -1,25 +1,26 @@
 import Synchronization
 
-/// Ends a task's wait at a deadline, or earlier when another task wakes it.
+/// Suspends a task until a deadline passes or another task wakes it.
 ///
 ///     alarm.set(.now + .seconds(5))
 ///     await alarm.wait()
 ///
-/// Deadlines are of the continuous clock, which goes on while the computer is suspended. One task waits at a time.
+/// Deadlines use the continuous clock, which keeps running while the host is suspended. Only one task may wait at a
+/// time.
 package final class Alarm: Sendable {
     private typealias Waiter = CheckedContinuation<Interruption, Never>
 
     private enum Interruption: Sendable {
-        /// The state changed: the waiting task decides again.
+        /// The state changed, so the waiting task must check it again.
         case changed
-        /// Another task waits now.
+        /// Another task has taken over the wait.
         case displaced
     }
 
     private struct State {
         var deadline: ContinuousClock.Instant?
         var isWoken = false
-        /// Changes after which a waiting task has to decide again.
+        /// Counts the changes that a waiting task must react to.
         var changes: UInt64 = 0
         var waiter: Waiter?
     }
@@ -31,18 +32,18 @@ package final class Alarm: Sendable {
         self.clock = clock
     }
 
-    /// Sets the deadline, also of a wait that has begun; nil removes it.
+    /// Sets the deadline, even during a wait. nil removes it.
     package func set(_ deadline: ContinuousClock.Instant?) {
         change { state in
             let before = state.deadline
             state.deadline = deadline
-            // A wait that ends too early decides again; only one that would end too late is interrupted.
+            // Interrupt the wait only if the deadline moves earlier. A wait that ends too early just checks again.
             guard let deadline else { return false }
             return before.map { deadline < $0 } ?? true
         }
     }
 
-    /// Ends the wait, or the next one where no task waits.
+    /// Ends the current wait, or the next one if no task is waiting.
     package func wake() {
         change { state in
             state.isWoken = true
@@ -72,7 +73,7 @@ package final class Alarm: Sendable {
         }
     }
 
-    /// - Returns: what to wait for; nil where the wait is over.
+    /// - Returns: The state to wait on, or nil if the wait is over.
     private func nextRound() -> (deadline: ContinuousClock.Instant?, changes: UInt64)? {
         state.withLock { state in
             if state.isWoken {
@@ -104,7 +105,7 @@ package final class Alarm: Sendable {
         }
     }
 
-    /// - Parameter body: Returns whether a waiting task has to decide again.
+    /// - Parameter body: Changes the state, and returns whether to interrupt the waiting task.
     private func change(_ body: (inout State) -> Bool) {
         let waiter = state.withLock { state -> Waiter? in
             guard body(&state) else { return nil }

@@ -1,6 +1,6 @@
 import CStellarLinux
 
-/// A part of root's rights (capabilities(7)); the raw value is its number in linux/capability.h.
+/// A Linux capability (capabilities(7)). The raw value is its number in linux/capability.h.
 package enum Capability: UInt64, Sendable {
     case chown = 0
     case dacOverride = 1
@@ -18,7 +18,7 @@ package enum Capability: UInt64, Sendable {
     case mknod = 27
     case setfcap = 31
 
-    /// Gives up all others for good: the calling thread, and what it executes, cannot gain any.
+    /// Permanently drops all other capabilities, for the calling thread and anything that it executes.
     ///
     /// - Returns: 0, or errno.
     package static func keep(_ kept: [Capability]) -> Int32 {

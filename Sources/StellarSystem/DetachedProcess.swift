@@ -1,26 +1,26 @@
 import CStellarLinux
 import Glibc
 
-/// A program that goes on when this process ends, and that the next start finds again by a file with its process id.
+/// A process that outlives this one. Its ``description`` can be saved in a PID file to find it again after a restart.
 package struct DetachedProcess: Sendable, Hashable {
     package var pid: Int32
-    /// When it started, in the kernel's ticks since boot: another process with the same id started at another time.
+    /// The start time in clock ticks since boot, which guards against PID reuse.
     private var startedAt: UInt64
 
     /// POSIX_SPAWN_SETSID of spawn.h, which the Glibc module leaves out.
     private static let newSession: Int32 = 0x80
 
-    /// The program did not start.
+    /// The process could not be started.
     package struct Failure: Error, Hashable, CustomStringConvertible {
         package var description: String
     }
 
-    /// Starts a program in a new session.
+    /// Starts a process in a new session.
     ///
     /// - Parameters:
-    ///   - environment: its complete environment.
-    ///   - input: the file to use as standard input.
-    ///   - log: a file that its output is appended to.
+    ///   - environment: The complete environment.
+    ///   - input: The file to use as standard input.
+    ///   - log: The file to which output is appended.
     package static func start(
         _ program: String,
         _ arguments: [String],
@@ -34,7 +34,7 @@ package struct DetachedProcess: Sendable, Hashable {
         posix_spawn_file_actions_addopen(&actions, 0, input, O_RDONLY, 0)
         posix_spawn_file_actions_addopen(&actions, 1, log, O_WRONLY | O_CREAT | O_APPEND, 0o600)
         posix_spawn_file_actions_adddup2(&actions, 1, 2)
-        // The daemon's sockets would keep their ports taken after its end.
+        // Close inherited descriptors, or the daemon's ports would stay bound after it exits.
         CStellar_spawn_close_from(&actions, 3)
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
@@ -62,7 +62,7 @@ package struct DetachedProcess: Sendable, Hashable {
         (self.pid, self.startedAt) = (pid, startedAt)
     }
 
-    /// Reads the text of ``description``.
+    /// Parses the format of ``description``.
     package init?(_ text: String) {
         let parts = text.split(whereSeparator: \.isWhitespace)
         guard parts.count == 2, let pid = Int32(parts[0]), pid > 0, let start = UInt64(parts[1]) else { return nil }
@@ -71,7 +71,7 @@ package struct DetachedProcess: Sendable, Hashable {
 
     package var description: String { "\(pid) \(startedAt)" }
 
-    /// Whether it runs. Reaps it if it was this process that started it.
+    /// Whether the process is running. Reaps it if it is an exited child of this process.
     package var isRunning: Bool {
         var status: Int32 = 0
         if waitpid(pid, &status, WNOHANG) == pid { return false }
@@ -82,7 +82,7 @@ package struct DetachedProcess: Sendable, Hashable {
         if isRunning { kill(pid, number) }
     }
 
-    /// Field 22 of proc_pid_stat(5), behind the name in parentheses; nil for a zombie, and without a process.
+    /// Reads field 22 of proc_pid_stat(5). Returns nil for a zombie or a missing process.
     private static func startTime(_ pid: Int32) -> UInt64? {
         let fields = ProcFile.fields(ofStat: ProcFile.read("/proc/\(pid)/stat") ?? "")
         guard fields.count > 19, fields[0] != "Z" else { return nil }

@@ -1,7 +1,7 @@
 import Glibc
 
-/// Replaces a file as a whole: writes a new file beside the old one and renames it (rename(2)). Readers see the old
-/// content or the new, also after a crash.
+/// Replaces a file atomically, by writing a temporary file and renaming it (rename(2)). Readers see either the old or
+/// the new content, even after a crash.
 package enum FileReplacement {
     /// A failed operation, with the file and errno.
     package struct Failure: Error, Sendable, Hashable {
@@ -15,9 +15,9 @@ package enum FileReplacement {
     /// Replaces the file.
     ///
     /// - Parameters:
-    ///   - mode: the permissions of the new file, before the umask.
-    ///   - isDurable: whether the new file survives a power failure: its content and name are on the disk on return.
-    /// - Throws: ``Failure``. The old file is unchanged, except if only the flush of the new name failed.
+    ///   - mode: The permissions of the new file, before the umask.
+    ///   - isDurable: Whether to flush the content and the name to disk, so that they survive a power failure.
+    /// - Throws: ``Failure``. The old file is unchanged, unless only the final directory flush failed.
     package static func replace(
         _ path: String,
         with bytes: [UInt8],
@@ -25,7 +25,7 @@ package enum FileReplacement {
         isDurable: Bool = false
     ) throws(Failure) {
         let temporary = "\(path).new"
-        // A temporary file that a crash left may have another mode.
+        // A temporary file left by a crash may have another mode.
         unlink(temporary)
         let file = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode)
         guard file >= 0 else { throw failure("create", temporary) }
@@ -55,7 +55,7 @@ package enum FileReplacement {
         }
     }
 
-    /// Flushes the folder: only then is the new name on the disk, too (fsync(2)).
+    /// Flushes the directory, which makes the rename durable (fsync(2)).
     private static func flushFolder(of path: String) throws(Failure) {
         let slash = path.lastIndex(of: "/")
         let folder = slash.map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."

@@ -1,16 +1,16 @@
 import Glibc
 
-/// The clocks of a host, and the wait for a moment.
+/// A host's clocks and its sleep function.
 ///
-/// Code that takes the time or waits gets one from its creator. A simulation gives its own, so the same code runs in
-/// simulated time.
+/// Inject it into any code that reads the time or sleeps. Simulations pass their own, to run the same code in simulated
+/// time.
 package struct HostClock: Sendable {
     private let continuous: @Sendable () -> ContinuousClock.Instant
     private let boot: @Sendable () -> MonotonicTime
     private let wall: @Sendable () -> Int64
     private let wait: @Sendable (ContinuousClock.Instant) async throws -> Void
 
-    /// The clocks of this host.
+    /// The real clocks of this host.
     package static let system = HostClock(
         continuous: { .now },
         monotonic: { .now },
@@ -23,10 +23,10 @@ package struct HostClock: Sendable {
     )
 
     /// - Parameters:
-    ///   - continuous: the clock that continues while the host is suspended.
-    ///   - monotonic: the same clock, as a number.
-    ///   - unixMilliseconds: the wall clock.
-    ///   - sleep: returns at a moment of the continuous clock; throws CancellationError if the task is cancelled.
+    ///   - continuous: The clock that keeps running while the host is suspended.
+    ///   - monotonic: The same clock, as a number.
+    ///   - unixMilliseconds: The wall clock.
+    ///   - sleep: Sleeps until an instant of the continuous clock. Throws `CancellationError` if cancelled.
     package init(
         continuous: @escaping @Sendable () -> ContinuousClock.Instant,
         monotonic: @escaping @Sendable () -> MonotonicTime,
@@ -41,7 +41,7 @@ package struct HostClock: Sendable {
 
     package var now: ContinuousClock.Instant { continuous() }
     package var monotonic: MonotonicTime { boot() }
-    /// Since 1970. People set this clock; it can jump.
+    /// The wall clock in milliseconds since 1970. It can be set, so it may jump.
     package var unixMilliseconds: Int64 { wall() }
     package var unixSeconds: Int64 { wall() / 1000 }
 

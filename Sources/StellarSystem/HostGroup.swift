@@ -1,14 +1,14 @@
 import Glibc
 
-/// A group of this host's users (group(5)).
+/// A user group on this host (group(5)).
 package struct HostGroup: Sendable, Hashable {
     package let id: UInt32
 
-    /// More than the line of any group has, with its members.
+    /// Large enough for any group entry with its members.
     private static let bufferBytes = 1 << 16
     private static let maximumGroups = 1024
 
-    /// nil where the host has no group of this name.
+    /// Looks up a group by name. Returns nil if it does not exist.
     package init?(_ name: String) {
         var (entry, found) = (group(), UnsafeMutablePointer<group>?.none)
         var buffer = [CChar](repeating: 0, count: Self.bufferBytes)
@@ -16,8 +16,8 @@ package struct HostGroup: Sendable, Hashable {
         id = entry.gr_gid
     }
 
-    /// Whether a user belongs to it, by the group of the user or by the list of the group. Asks the host each time, so a change
-    /// counts at once.
+    /// Whether this is a user's primary or supplementary group. The result is not cached, so changes take effect
+    /// immediately.
     package func contains(user: UInt32) -> Bool {
         guard let entry = HostUser.entry(of: user) else { return false }
         var groups = [gid_t](repeating: 0, count: Self.maximumGroups)

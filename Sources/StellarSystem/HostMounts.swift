@@ -1,12 +1,12 @@
 import CStellarLinux
 import Glibc
 
-/// The files and mounts as containerd sees them.
+/// Gives access to the host's mount namespace, which containerd uses.
 ///
-/// A service manager can give the daemon mounts of its own, where the system is read-only (systemd.exec(5), `ProtectSystem`).
-/// The host's mounts appear there, but none that is made there appears on the host (mount_namespaces(7)).
+/// A service manager can run the daemon in its own mount namespace with a read-only system (`ProtectSystem` in
+/// systemd.exec(5)). Host mounts propagate into that namespace, but not the other way (mount_namespaces(7)).
 package enum HostMounts {
-    /// Names the host's mount namespace, such as `/proc/1/ns/mnt`.
+    /// The environment variable with the path of the host's mount namespace, such as `/proc/1/ns/mnt`.
     private static let variable = "STELLAR_HOST_MOUNTS"
     private static let namespace = getenv(variable).map { String(cString: $0) }
 
@@ -17,7 +17,7 @@ package enum HostMounts {
         package let description: String
     }
 
-    /// Runs `body` with the host's mounts. Blocking; paths must be absolute.
+    /// Runs `body` in the host's mount namespace. This call blocks, and paths must be absolute.
     package static func run<Value>(_ body: () throws -> Value) throws -> Value {
         guard let namespace else { return try body() }
         return try withoutActuallyEscaping(body) { body in

@@ -2,15 +2,15 @@ import Glibc
 
 /// This host's users (passwd(5)).
 package enum HostUser {
-    /// More than the line of any user has.
+    /// Large enough for any passwd entry.
     private static let bufferBytes = 1 << 14
 
-    /// The name of a user; its number where the host has no name for it.
+    /// Returns a user's name, or `user ID` if the host has no name for it.
     package static func name(of user: UInt32) -> String {
         user == 0 ? "root" : entry(of: user)?.name ?? "user \(user)"
     }
 
-    /// The name and the own group of a user; nil where the host does not know it.
+    /// Returns a user's name and primary group, or nil if the user is unknown.
     static func entry(of user: UInt32) -> (name: String, group: gid_t)? {
         withUnsafeTemporaryAllocation(of: CChar.self, capacity: bufferBytes) { buffer in
             var (entry, found) = (passwd(), UnsafeMutablePointer<passwd>?.none)

@@ -1,9 +1,9 @@
 import Synchronization
 
-/// A lock for each key. Tasks that wait for a key get it in the order of their calls.
+/// An async lock per key. Waiting tasks acquire a key in FIFO order.
 ///
-/// A cancelled task stops waiting (``withLock(_:waiting:isolation:_:)``), except for work that must be done in any
-/// case, such as a clean-up (``withUncancelledLock(_:isolation:_:)``).
+/// With ``withLock(_:waiting:isolation:_:)``, a cancelled task stops waiting. Use
+/// ``withUncancelledLock(_:isolation:_:)`` for work that must always run, such as cleanup.
 package final class KeyedLock<Key: Hashable & Sendable>: Sendable {
     private struct Waiter {
         let id: UInt64
@@ -36,8 +36,8 @@ package final class KeyedLock<Key: Hashable & Sendable>: Sendable {
 
     /// Runs `body` while holding the key.
     ///
-    /// - Parameter waiting: called before the wait if another task holds the key.
-    /// - Throws: CancellationError if the task is cancelled while it waits; the errors of `body`.
+    /// - Parameter waiting: Called before waiting, if another task holds the key.
+    /// - Throws: `CancellationError` if the task is cancelled while it waits, or the error of `body`.
     package func withLock<R>(
         _ key: Key,
         waiting: () -> Void = {},
@@ -52,7 +52,7 @@ package final class KeyedLock<Key: Hashable & Sendable>: Sendable {
         return try await body()
     }
 
-    /// Runs `body` while holding the key, also if the task is cancelled.
+    /// Runs `body` while holding the key, even if the task is cancelled.
     package func withUncancelledLock<R>(
         _ key: Key,
         isolation: isolated (any Actor)? = #isolation,

@@ -1,24 +1,25 @@
 import CStellarLinux
 package import Glibc
 
-/// Sockets on the addresses 127.0.0.N of this host.
+/// Sockets on this host's loopback addresses, 127.0.0.N.
 package enum LoopbackSocket {
     /// Opens and binds a socket.
     ///
     /// - Parameters:
     ///   - type: `SOCK_STREAM` or `SOCK_DGRAM`.
-    ///   - host: N of the address.
-    ///   - port: 0 takes a free one, and becomes its number.
-    /// - Returns: the descriptor, which belongs to the caller, or -errno.
+    ///   - host: The last byte of the address.
+    ///   - port: The port, or 0 for any free port. On return, the bound port.
+    /// - Returns: The descriptor, which the caller must close, or -errno.
     package static func open(_ type: __socket_type, host: UInt8 = 1, port: inout UInt16) -> Int32 {
         let descriptor = socket(AF_INET, Int32(type.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         return descriptor >= 0 ? bound(descriptor, host: host, port: &port) : -errno
     }
 
-    /// Opens a UDP socket on 127.0.0.1, which takes the port from an earlier such socket of the same user. That one gets no more
-    /// datagrams while this one is open, and can still answer those that it has. So a server is replaced without a loss.
+    /// Opens a UDP socket on 127.0.0.1 that takes over the port from an earlier socket of the same user. The earlier
+    /// socket receives no new datagrams but can still answer queued ones, so a server can be replaced without losing
+    /// requests.
     ///
-    /// - Returns: the descriptor, which belongs to the caller, or -errno.
+    /// - Returns: The descriptor, which the caller must close, or -errno.
     package static func takeOver(port: UInt16) -> Int32 {
         let descriptor = socket(AF_INET, Int32(SOCK_DGRAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return -errno }
@@ -30,7 +31,7 @@ package enum LoopbackSocket {
         return result
     }
 
-    /// - Returns: the descriptor, or -errno after closing it.
+    /// - Returns: The descriptor, or -errno after closing it.
     private static func bound(_ descriptor: Int32, host: UInt8, port: inout UInt16) -> Int32 {
         var address = address(host, port)
         var length = socklen_t(MemoryLayout<sockaddr_in>.size)
@@ -49,7 +50,7 @@ package enum LoopbackSocket {
 
     /// Sends bytes to a server on 127.0.0.1, and does not wait for a response.
     ///
-    /// - Returns: whether it took them.
+    /// - Returns: Whether the bytes were sent.
     package static func send(_ bytes: [UInt8], toPort port: UInt16) -> Bool {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return false }

@@ -1,15 +1,15 @@
 import Glibc
 
-/// A moment of a clock that only goes forward. Its zero means nothing; simulations make their own moments.
+/// An instant of a monotonic clock with an arbitrary origin. Simulations create their own instants.
 package struct MonotonicTime: Sendable, Hashable, Comparable {
-    /// Nanoseconds since the clock's zero: 292 years of them.
+    /// Nanoseconds since the clock's origin. The range is about 292 years.
     package var nanoseconds: Int64
 
     package init(nanoseconds: Int64) {
         self.nanoseconds = nanoseconds
     }
 
-    /// The computer's clock, which goes on while it is suspended (`CLOCK_BOOTTIME`, clock_gettime(2)).
+    /// The current time of a clock that keeps running during suspend (`CLOCK_BOOTTIME`, clock_gettime(2)).
     package static var now: MonotonicTime {
         var time = timespec()
         clock_gettime(CLOCK_BOOTTIME, &time)
@@ -30,7 +30,7 @@ package struct MonotonicTime: Sendable, Hashable, Comparable {
 }
 
 extension Duration {
-    /// Nanoseconds, limited to 292 years.
+    /// The duration in nanoseconds, clamped to about 292 years.
     package var wholeNanoseconds: Int64 {
         let (seconds, attoseconds) = components
         let (product, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)

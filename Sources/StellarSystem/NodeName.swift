@@ -1,9 +1,9 @@
-/// The rule for names of nodes, the same in gossip and in the replicated store.
+/// Validates node names, for both gossip and the replicated store.
 package enum NodeName {
-    /// Bytes of a name. memberlist has no limit; a DNS name has 253.
+    /// The maximum length in bytes. memberlist has no limit, and a DNS name has at most 253.
     package static let maximumBytes = 255
 
-    /// Whether a node can have this name: names are shown, logged and compared as they were written.
+    /// Whether this is a valid node name. Names are displayed, logged and compared without normalization.
     package static func isValid(_ name: String) -> Bool {
         !name.isEmpty && name.utf8.count <= maximumBytes
             && name.unicodeScalars.allSatisfy { $0.value >= 0x20 && !(0x7F...0x9F).contains($0.value) }

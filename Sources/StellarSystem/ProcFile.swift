@@ -1,17 +1,17 @@
 import Glibc
 
-/// Reads files of procfs, sysfs and cgroups to their end: the kernel does not report their size.
+/// Reads procfs, sysfs and cgroup files to the end, since the kernel does not report their size.
 ///
 /// `FileManager.contents(atPath:)` and `Data(contentsOf:)` of FoundationEssentials stop after the first read(2) of such
 /// a file, which gives at most 4 KiB. /proc/self/mounts of a host with twenty containers is longer.
 package enum ProcFile {
-    /// The default limit: a table of all connections or mounts of a busy host is shorter.
+    /// The default size limit, which is enough for the connection or mount table of a busy host.
     package static let maximumBytes = 4 << 20
     private static let chunkBytes = 16 << 10
 
     /// The content of a file as text.
     ///
-    /// - Parameter limit: the most bytes.
+    /// - Parameter limit: The maximum size in bytes.
     /// - Returns: nil if the file cannot be read; `errno` has the reason (`EFBIG`: it is longer than the limit).
     package static func read(_ path: String, limit: Int = maximumBytes) -> String? {
         bytes(path, limit: limit).map { String(decoding: $0, as: UTF8.self) }
@@ -42,10 +42,11 @@ package enum ProcFile {
         bytes("/proc/\(pid)/cmdline")?.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    /// The fields of a process's `stat` from the third on, which is its state (proc_pid_stat(5)); none for another text.
+    /// Splits a process's `stat` file into fields, starting with the third, its state (proc_pid_stat(5)). Empty if the
+    /// text is malformed.
     ///
-    /// The second one is the program's name in parentheses. It may hold anything: parentheses, spaces, and what is one character
-    /// with the parenthesis behind it.
+    /// The second field is the process name in parentheses. It can contain anything, including parentheses, spaces, and
+    /// code points that combine with the closing parenthesis into one `Character`.
     package static func fields(ofStat text: String) -> [Substring] {
         guard let end = text.unicodeScalars.lastIndex(of: ")") else { return [] }
         return String(text.unicodeScalars[end...].dropFirst()).split(separator: " ")

@@ -1,29 +1,28 @@
 import CStellarLinux
 import Glibc
 
-/// The memory of this process.
+/// Reduces the resident memory of this process.
 public enum ProcessMemory {
     private static let mappedBytes: Int32 = 128 << 10
 
-    /// Makes buffers of 128 KiB and more go back to the kernel as soon as they are freed.
+    /// Makes glibc return buffers of 128 KiB or more to the kernel as soon as they are freed.
     ///
-    /// By default glibc raises that threshold with each such buffer (mallopt(3)): after a flood of large requests, which the
-    /// limits of the API end, the daemon would keep their memory for ever.
+    /// By default, glibc raises that threshold whenever such a buffer is freed (mallopt(3)). After a flood of large
+    /// requests, the daemon would then keep their memory forever.
     public static func returnLargeBuffers() {
         mallopt(M_MMAP_THRESHOLD, mappedBytes)
     }
 
-    /// Worth the milliseconds that a trim takes.
+    /// The minimum growth that justifies the milliseconds that a trim takes.
     private static let worthwhileBytes = 8 << 20
 
     /// Returns unused memory to the kernel once per period, until cancelled.
     ///
-    /// That is the memory of freed small objects, which glibc keeps for each thread, and the pages of code that only startup or
-    /// a deploy needed.
+    /// This covers freed small objects, which glibc caches per thread, and code pages that were only needed for startup
+    /// or a deploy.
     public static func returnFreed(every period: Duration) async {
         var floor = residentBytes
-        // The code that the process uses at rest, the least that any period has needed. Releasing that code again
-        // would only cause page faults.
+        // The idle working set of code: the minimum over all periods. Releasing it again would only cause page faults.
         var restingFileBytes = Int.max
         guard (try? await Task.sleep(for: period)) != nil else { return }
         returnCode()
@@ -35,10 +34,10 @@ public enum ProcessMemory {
         }
     }
 
-    /// Gives back the memory of all code. The kernel reads a page from the program's file again when its code is called
+    /// Releases all resident code pages. The kernel reloads a page from the binary when it is next executed
     /// (MADV_DONTNEED in madvise(2)).
     package static func returnCode() {
-        // A debugger's breakpoints would be gone, too.
+        // Skip this under a debugger, whose breakpoints would be lost.
         let isTraced = !(ProcFile.read("/proc/self/status") ?? "").contains("TracerPid:\t0\n")
         guard !isTraced, let maps = ProcFile.read("/proc/self/maps") else { return }
         for line in maps.split(separator: "\n") {
@@ -54,7 +53,7 @@ public enum ProcessMemory {
     private static var residentBytes: Int { bytes(ofField: 1) }
     private static var fileBytes: Int { bytes(ofField: 2) }
 
-    /// A number of /proc/self/statm, which counts pages (proc_pid_statm(5)).
+    /// Reads a field of /proc/self/statm and converts it from pages to bytes (proc_pid_statm(5)).
     private static func bytes(ofField index: Int) -> Int {
         let fields = (ProcFile.read("/proc/self/statm") ?? "").split(separator: " ")
         return fields.count > index ? (Int(fields[index]) ?? 0) * Int(sysconf(Int32(_SC_PAGESIZE))) : 0

@@ -2,18 +2,17 @@ import CStellarLinux
 import Subprocess
 import SystemPackage
 
-/// One run of another program, such as a CNI plugin, with input in memory, limited output and a time limit.
+/// Runs a subprocess, such as a CNI plugin, with in-memory input, an output limit and a timeout.
 ///
-/// The program leads a process group of its own. After the time limit or a cancellation, the whole group is killed,
-/// with all processes that the program started.
+/// The subprocess gets its own process group. On timeout or cancellation, the whole group is killed.
 package struct ProgramRun: Sendable, Hashable {
     package var path: String
     package var arguments: [String]
-    /// The whole environment of the program.
+    /// The complete environment.
     package var environment: [String: String]
-    /// Its standard input.
+    /// The standard input.
     package var input: [UInt8]
-    /// The most bytes on standard output, and the most on standard error.
+    /// The maximum number of bytes on each of standard output and standard error.
     package var outputLimit: Int
     package var timeLimit: Duration
 
@@ -33,7 +32,7 @@ package struct ProgramRun: Sendable, Hashable {
         self.timeLimit = timeLimit
     }
 
-    /// The end of a program that was not killed by this run.
+    /// How a process terminated, if this run did not kill it.
     package enum End: Sendable, Hashable {
         case exited(Int32)
         case signalled(Int32)
@@ -42,13 +41,14 @@ package struct ProgramRun: Sendable, Hashable {
     /// The result of a run.
     package enum Outcome: Sendable, Hashable {
         case ended(End, output: [UInt8], errors: [UInt8])
-        /// It did not start, or printed too much. The text continues a sentence that begins with the program's name.
+        /// The process did not start, or exceeded the output limit. The text completes a sentence that starts with the
+        /// binary's name.
         case failed(String)
-        /// The time limit passed, and it was killed.
+        /// The process was killed after the timeout.
         case timedOut
     }
 
-    /// Runs the program.
+    /// Runs the process and waits for it to exit.
     ///
     /// - Throws: CancellationError.
     package func outcome() async throws -> Outcome {
@@ -60,16 +60,16 @@ package struct ProgramRun: Sendable, Hashable {
             }
             guard let first = try await group.next() else { return .failed("was not started") }
             group.cancelAll()
-            // On return the child is dead and reaped, so a clean-up by the caller comes after it.
+            // Wait until the child is reaped, so that the caller can safely clean up.
             while await group.nextResult() != nil {}
             return first
         }
     }
 
     private func spawn() async throws -> Outcome {
-        // A file in memory and not a pipe: a program that ignores its input blocks nothing.
+        // Use an in-memory file instead of a pipe, so that a process that ignores its input cannot block us.
         let descriptor = CStellar_memory_file(input, input.count)
-        guard descriptor >= 0 else { return .failed("could not be run: no memory for its input") }
+        guard descriptor >= 0 else { return .failed("could not be run: cannot allocate memory for its input") }
         var options = PlatformOptions()
         options.processGroupID = 0
         options.teardownSequence = [.send(signal: .kill, toProcessGroup: true, allowedDurationToNextStep: .zero)]

@@ -1,10 +1,11 @@
 import Glibc
 
-/// Finds programs as a shell does.
+/// Finds executables in a search path, as a shell does.
 package enum ProgramSearch {
-    /// The path of a program; nil where it is in none of the folders.
+    /// Returns the path of an executable, or nil if it is not found.
     ///
-    /// - Parameter folders: as in `PATH`. Relative ones are skipped: the daemon's own folder says nothing.
+    /// - Parameter folders: A colon-separated list like `PATH`. Relative entries are skipped, because the daemon's
+    ///   working directory is arbitrary.
     package static func path(of program: String, in folders: String) -> String? {
         folders.split(separator: ":").lazy.filter { $0.hasPrefix("/") }.map { "\($0)/\(program)" }
             .first { access($0, X_OK) == 0 }

@@ -1,14 +1,14 @@
-/// A source of random numbers. A simulation gives its own, which depends on a seed alone.
+/// An injectable random number generator. Simulations pass a seeded one.
 package struct RandomSource: RandomNumberGenerator, Sendable {
     private let draw: @Sendable () -> UInt64
 
-    /// The system's.
+    /// The system's random number generator.
     package static let system = RandomSource {
         var random = SystemRandomNumberGenerator()
         return random.next()
     }
 
-    /// - Parameter draw: returns the next number, of 64 random bits.
+    /// - Parameter draw: Returns the next 64 random bits.
     package init(_ draw: @escaping @Sendable () -> UInt64) {
         self.draw = draw
     }

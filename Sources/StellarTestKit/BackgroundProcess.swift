@@ -2,27 +2,28 @@ import CStellarLinux
 import Glibc
 import Synchronization
 
-/// A program that runs until ``stop(grace:)`` or ``kill()``, or until nothing refers to the object. For servers that a test
-/// stops and starts; see ``ChildProcess`` for programs that end by themselves.
+/// A process that runs until ``stop(grace:)`` or ``kill()`` is called, or until this object is released.
+///
+/// Use it for servers that a test stops and starts. Use ``ChildProcess`` for commands that exit by themselves.
 package final class BackgroundProcess: Sendable {
-    /// The program's process.
+    /// The process ID.
     package let pid: Int32
-    /// The file with its output and errors.
+    /// The path of the file that receives standard output and standard error.
     package let log: String
 
     private struct State {
         var status: Int32?
-        /// The writing end of its standard input; nil if it has none, or if it is closed.
+        /// The write end of standard input, or nil if there is none or it is closed.
         var input: Int32?
     }
     private let state = Mutex(State())
 
-    /// Starts a program.
+    /// Starts a process.
     ///
     /// - Parameters:
     ///   - program: a path, or a name to look up in `PATH`.
     ///   - log: a file that output and errors are appended to.
-    ///   - takesInput: whether ``write(line:)`` can send it lines; otherwise its input is empty.
+    ///   - takesInput: whether ``write(line:)`` can send input. If false, standard input is empty.
     ///   - environment: added to the environment of the test process.
     package init(
         _ program: String,
@@ -52,7 +53,7 @@ package final class BackgroundProcess: Sendable {
         // their connections open.
         CStellar_spawn_close_from(&actions, 3)
 
-        // Children get the default signals; the test process may block or ignore some.
+        // Reset signal handling in the child, because the test process may block or ignore some signals.
         var attributes = posix_spawnattr_t()
         posix_spawnattr_init(&attributes)
         defer { posix_spawnattr_destroy(&attributes) }
@@ -62,7 +63,7 @@ package final class BackgroundProcess: Sendable {
         sigfillset(&all)
         posix_spawnattr_setsigmask(&attributes, &none)
         posix_spawnattr_setsigdefault(&attributes, &all)
-        // A process group of its own: Ctrl-C at the terminal stops the test, and the test stops the child.
+        // Use a separate process group, so that Ctrl-C stops the test and the test stops the child.
         posix_spawnattr_setpgroup(&attributes, 0)
         posix_spawnattr_setflags(
             &attributes,
@@ -95,7 +96,7 @@ package final class BackgroundProcess: Sendable {
         closeInput()
     }
 
-    /// Sends a line to its standard input. If the program has ended or reads too slowly, closes its input.
+    /// Writes a line to standard input. Closes the input if the process has exited or reads too slowly.
     package func write(line: String) {
         let bytes = Array("\(line)\n".utf8)
         state.withLock { state in
@@ -108,7 +109,7 @@ package final class BackgroundProcess: Sendable {
         }
     }
 
-    /// Closes its standard input.
+    /// Closes standard input.
     package func closeInput() {
         state.withLock { state in
             if let input = state.input { close(input) }
@@ -116,7 +117,7 @@ package final class BackgroundProcess: Sendable {
         }
     }
 
-    /// The exit status, or 128 + the signal that ended it; nil while it runs.
+    /// The exit status, 128 + the signal number if the process was killed, or nil while it is running.
     package var status: Int32? {
         state.withLock { state in
             if state.status == nil {
@@ -127,13 +128,13 @@ package final class BackgroundProcess: Sendable {
         }
     }
 
-    /// Sends a signal while it runs.
+    /// Sends a signal if the process is still running.
     package func signal(_ number: Int32) {
         // The kernel reuses a pid only after waitpid, and only `status` and `kill` call that.
         if status == nil { _ = Glibc.kill(pid, number) }
     }
 
-    /// Stops the program: SIGTERM, a grace period, SIGKILL. Returns its exit status.
+    /// Sends SIGTERM, then SIGKILL after the grace period. Returns the exit status.
     @discardableResult
     package func stop(grace: Duration = .seconds(30)) async -> Int32 {
         signal(SIGTERM)
@@ -141,7 +142,7 @@ package final class BackgroundProcess: Sendable {
         return kill()
     }
 
-    /// Sends SIGKILL, as a crash would end it. Returns its exit status.
+    /// Sends SIGKILL to simulate a crash. Returns the exit status.
     @discardableResult
     package func kill() -> Int32 {
         signal(SIGKILL)

@@ -4,17 +4,17 @@ import Subprocess
 import Synchronization
 import SystemPackage
 
-/// Runs programs of the test machine to their end; none outlives its call.
+/// Runs commands on the test machine. A process never outlives the call that started it.
 package enum ChildProcess {
-    /// The result of a program.
+    /// The exit status and output of a command.
     package struct Result: Sendable, Hashable {
-        /// The exit status, or 128 + the signal that ended it, as in a shell.
+        /// The exit status, or 128 + the signal number if the process was killed, as in a shell.
         package var status: Int32
         package var output: String
         package var errors: String
     }
 
-    /// A program that failed.
+    /// A command failed.
     package struct Failure: Error, CustomStringConvertible {
         package var command: [String]
         package var result: Result
@@ -29,10 +29,10 @@ package enum ChildProcess {
         }
     }
 
-    /// Limit of the output. A test that needs more must read it from a file.
+    /// The maximum output size. A test that needs more must read it from a file.
     package static let outputLimitBytes = 8 << 20
 
-    /// Runs a program to its end.
+    /// Runs a command and waits for it to exit.
     /// - Parameters:
     ///   - program: a path, or a name to look up in `PATH`.
     ///   - environment: added to the environment of the test process.
@@ -55,7 +55,7 @@ package enum ChildProcess {
         )
     }
 
-    /// Runs a program that must end with status 0, and returns its standard output.
+    /// Runs a command that must exit with status 0, and returns its standard output.
     /// - Throws: ``Failure`` with its output and errors.
     @discardableResult
     package static func check(
@@ -68,8 +68,8 @@ package enum ChildProcess {
         return result.output
     }
 
-    /// Runs a program while `body` runs, and kills it afterwards. Discards its output, and passes its errors on; see
-    /// ``BackgroundProcess`` for a program with output that matters.
+    /// Runs a process for the duration of `body`, and then kills it. Standard output is discarded and standard error is
+    /// passed through. Use ``BackgroundProcess`` to capture the output.
     package static func with<R: Sendable>(
         _ program: String,
         _ arguments: [String],
@@ -97,12 +97,12 @@ package enum ChildProcess {
         return outcome.closureResult
     }
 
-    /// A running program.
+    /// A running process.
     package struct Running {
         package let pid: Int32
     }
 
-    /// Where programs are in PATH. Subprocess looks for them at each start, which takes a debug build a millisecond.
+    /// A cache of `PATH` lookups. Subprocess would search at every launch, which takes a millisecond in a debug build.
     private static let paths = Mutex<[String: String]>([:])
 
     private static func executable(_ program: String) -> Executable {

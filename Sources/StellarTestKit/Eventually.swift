@@ -12,14 +12,14 @@ package struct NeverHappened: Error, CustomStringConvertible {
 
 private let longestPause = Duration.milliseconds(500)
 
-/// Polls until `body` returns a value. For the state of real parts, which send no notification; await what can be awaited.
+/// Polls until `body` returns a value. Use it only for external state that cannot be awaited.
 ///
-/// The longer it waits, the longer are its pauses, up to a tenth of the time: most questions start a program, and tests that
-/// wait must not take the processors from those that work.
+/// The pause between attempts grows to a tenth of the elapsed time. Most checks start a process, and waiting tests must
+/// not starve the others of CPU.
 ///
 /// - Parameters:
 ///   - interval: the shortest pause.
-///   - limit: longer than the slowest machine needs, as only a failure waits for it.
+///   - limit: the timeout. Make it generous enough for the slowest machine, since only a failing test waits that long.
 ///   - body: returns nil if the condition is not met yet. An error counts as nil, too.
 /// - Throws: ``NeverHappened``; `CancellationError`.
 @discardableResult

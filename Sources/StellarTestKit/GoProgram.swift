@@ -1,6 +1,6 @@
-/// A program of the tests that is written in Go, on Debian's libraries.
+/// A test helper written in Go and built against Debian's Go libraries.
 package enum GoProgram {
-    /// Builds a static program beside the other built ones, and returns its path.
+    /// Builds a static binary next to the other build products, and returns its path.
     package static func build(_ name: String, from folder: String) async throws -> String {
         let program = BuiltProduct.path(name)
         // Another test process may be building or running it.

@@ -3,19 +3,19 @@ import Glibc
 import StellarSystem
 import Synchronization
 
-/// Ports of 127.0.0.1.
+/// Allocates and waits for ports on 127.0.0.1.
 package enum LoopbackPort {
-    /// A server of a test does not listen.
+    /// A test server did not start listening.
     package struct NotListening: Error, CustomStringConvertible {
         package let port: UInt16
         package var description: String { "no server listens on 127.0.0.1:\(port)" }
     }
 
-    /// The last port that was given. The first one is random, as other test processes take ports, too.
+    /// The last port allocated. It starts at a random value, because other test processes allocate ports too.
     private static let last = Mutex(UInt16.random(in: ports))
 
-    /// A free port, for TCP and UDP. It stays free: the kernel gives connections ports of another range, and each caller gets
-    /// another port.
+    /// Returns a port that is free for TCP and UDP. It is outside the kernel's ephemeral range, and each call returns a
+    /// different port.
     package static func free() throws -> UInt16 {
         let ports = Self.ports
         return try last.withLock { last in
@@ -28,7 +28,7 @@ package enum LoopbackPort {
         }
     }
 
-    /// The ports below the range for connections (ip(7), ip_local_port_range), if there are enough.
+    /// The ports below the ephemeral range (ip(7), ip_local_port_range), if there are enough.
     private static let ports: Range<UInt16> = {
         let range = ProcFile.read("/proc/sys/net/ipv4/ip_local_port_range") ?? ""
         let first = range.split(whereSeparator: \.isWhitespace).first

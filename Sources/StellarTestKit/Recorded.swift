@@ -1,6 +1,6 @@
 import Synchronization
 
-/// A value that callbacks of any thread update.
+/// A value that callbacks can update from any thread.
 package final class Recorded<Value: Sendable>: Sendable {
     private let state: Mutex<Value>
 

@@ -7,7 +7,7 @@ package import Testing
 package struct Requirement: Sendable, Hashable {
     /// The name in `STELLAR_REQUIRE`.
     package let name: String
-    /// How to get it.
+    /// Instructions for meeting the requirement.
     package let remedy: String
     private let probe: @Sendable () async -> Bool
 
@@ -25,7 +25,7 @@ package struct Requirement: Sendable, Hashable {
 
     private static let results = Mutex<[String: Bool]>([:])
 
-    /// Whether the machine meets it.
+    /// Whether the machine meets the requirement.
     package func isMet() async -> Bool {
         if let known = Self.results.withLock({ $0[name] }) { return known }
         let result = await probe()
@@ -33,8 +33,8 @@ package struct Requirement: Sendable, Hashable {
         return result
     }
 
-    /// Whether tests fail without it instead of being skipped: the environment variable `STELLAR_REQUIRE` lists such names,
-    /// with commas between them; `all` stands for every name.
+    /// Whether tests fail, instead of being skipped, if the requirement is not met. Set `STELLAR_REQUIRE` to a
+    /// comma-separated list of names, or to `all`.
     package var isEnforced: Bool {
         guard let list = getenv("STELLAR_REQUIRE").map({ String(cString: $0) }) else { return false }
         let names = list.split { $0 == "," || $0 == " " }
@@ -46,12 +46,12 @@ extension Requirement {
     /// Effective user 0.
     package static let root = Requirement("root", remedy: "run the tests as root") { geteuid() == 0 }
 
-    /// The right to make network namespaces.
+    /// Permission to create network namespaces.
     package static let netns = Requirement("netns", remedy: "run as root with CAP_SYS_ADMIN, install iproute2") {
         await succeeds("unshare", ["--net", "ip", "link", "set", "lo", "up"])
     }
 
-    /// containerd with its shim, runc and ctr, and the right to use them.
+    /// containerd, its shim, runc and ctr, and permission to use them.
     package static let containerd = Requirement("containerd", remedy: "as root, apt-get install containerd runc") {
         geteuid() == 0 && finds(["containerd", "ctr", "runc", "containerd-shim-runc-v2"])
     }
@@ -117,12 +117,12 @@ extension Requirement {
         finds(["sshd", "ssh", "ssh-keygen"])
     }
 
-    /// An authority for certificates, as Let's Encrypt is one.
+    /// Pebble, the ACME test server from Let's Encrypt.
     package static let pebble = Requirement("pebble", remedy: "apt-get install pebble") {
         finds(["pebble", "pebble-challtestsrv"])
     }
 
-    /// A browser, with the tool that has it trust an authority.
+    /// Chromium, and `certutil` to add a CA to its trust store.
     package static let chromium = Requirement("chromium", remedy: "apt-get install chromium libnss3-tools") {
         finds(["chromium", "certutil"])
     }
@@ -142,7 +142,7 @@ extension Requirement {
         finds(["prometheus", "promtool", "curl", "python3"])
     }
 
-    /// A C library with another resolver than glibc's, as in images of Alpine.
+    /// The musl C library, which Alpine images use. Its resolver differs from glibc's.
     package static let musl = Requirement("musl", remedy: "apt-get install musl-tools") { finds(["musl-gcc"]) }
 
     /// Serf, whose agent uses the gossip protocol.

@@ -1,7 +1,7 @@
 import Glibc
 
-/// The length of fault tests. Each has a short form for `make test`. `make soak` sets `STELLAR_SOAK`, the minutes that each
-/// random test runs, and so selects the long form.
+/// Selects short or long runs of the fault tests. `make test` uses the short form. `make soak` selects the long form by
+/// setting `STELLAR_SOAK` to the number of minutes for each randomized test.
 package enum Soak {
     /// The minutes for each random test; nil for the short form.
     package static var minutes: Int? { getenv("STELLAR_SOAK").flatMap { Int(String(cString: $0)) } }

@@ -3,7 +3,7 @@ import Glibc
 
 /// A directory that exists as long as a test runs.
 package enum TemporaryDirectory {
-    /// Makes a directory in `TMPDIR` or `/tmp`, and removes it with its content when `body` leaves.
+    /// Runs `body` with a new directory in `TMPDIR` or `/tmp`, and then removes the directory and its contents.
     package static func with<R>(_ body: (String) async throws -> R) async throws -> R {
         let path = try make()
         do {
@@ -16,9 +16,9 @@ package enum TemporaryDirectory {
         }
     }
 
-    /// Makes a directory; the caller removes it.
+    /// Creates a directory that the caller must remove.
     ///
-    /// - Parameter parent: nil is `TMPDIR` or `/tmp`.
+    /// - Parameter parent: The parent directory. Defaults to `TMPDIR` or `/tmp`.
     package static func make(in parent: String? = nil) throws -> String {
         let base = parent ?? getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var template = Array("\(base)/stellar-test-XXXXXX".utf8CString)
@@ -28,7 +28,7 @@ package enum TemporaryDirectory {
         }
     }
 
-    /// Removes a tree, and follows no links out of it.
+    /// Removes a directory tree without following symlinks.
     package static func remove(_ path: String) {
         try? FileManager.default.removeItem(atPath: path)
     }

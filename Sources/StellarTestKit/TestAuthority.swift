@@ -1,6 +1,6 @@
-/// A certificate authority made with the openssl command, in a directory of the test.
+/// A certificate authority for tests, created with the openssl command.
 package struct TestAuthority: Sendable {
-    /// The use of a certificate.
+    /// A certificate's extended key usage.
     package enum Usage: String, Sendable {
         case server = "serverAuth"
         case client = "clientAuth"
@@ -17,7 +17,7 @@ package struct TestAuthority: Sendable {
     package let directory: String
     package let name: String
 
-    /// The authority's own certificate.
+    /// The path of the CA certificate.
     package var certificate: String { "\(directory)/\(name).pem" }
     private var key: String { "\(directory)/\(name).key" }
     private var configuration: String { "\(directory)/\(name).cnf" }
@@ -36,12 +36,12 @@ package struct TestAuthority: Sendable {
         )
     }
 
-    /// Issues a certificate of this authority.
+    /// Issues a certificate signed by this CA.
     /// - Parameters:
     ///   - names: subject alternative names as openssl writes them: `DNS:localhost`, `IP:127.0.0.1`, `URI:…`.
-    ///   - usage: nil: the certificate does not say.
+    ///   - usage: the extended key usage, or nil to omit it.
     ///   - file: the name of the files, without `.pem` and `.key`.
-    ///   - expired: valid until yesterday.
+    ///   - expired: whether the certificate expired yesterday.
     package func issue(
         _ commonName: String,
         names: [String] = [],

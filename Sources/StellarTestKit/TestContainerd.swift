@@ -1,17 +1,17 @@
 import FoundationEssentials
 import Glibc
 
-/// A containerd for one test: it shares its root, state, sockets and namespace with no other.
+/// A private containerd for one test, with its own root, state, sockets and namespace.
 package final class TestContainerd: Sendable {
-    /// The socket of its API.
+    /// The path of the API socket.
     package let address: String
     /// A containerd namespace. Its name is unique on this machine, as cgroups are named after it.
     package let namespace: String
-    /// The folder of all its files.
+    /// The directory that holds all of this containerd's files.
     package let directory: String
-    /// The file of its log.
+    /// The path of the log file.
     package var log: String { "\(directory)/containerd.log" }
-    /// The main process; a restart makes a new one.
+    /// The PID of the main process, which changes on restart.
     package var pid: Int32 { get async { await server.pid } }
 
     private let server: Server
@@ -41,7 +41,7 @@ package final class TestContainerd: Sendable {
     }
 
     /// - Parameters:
-    ///   - directory: the folder of its files; removed with it.
+    ///   - directory: the directory for containerd's files, which is removed with it.
     ///   - namespace: nil for a unique one.
     init(
         directory: String,
@@ -78,7 +78,7 @@ package final class TestContainerd: Sendable {
     /// - Parameters:
     ///   - disabling: the full names of plugins not to load.
     ///   - configuration: more lines of its configuration (TOML).
-    ///   - wrapper: a program with arguments that becomes containerd by `exec`, to give it another view of the machine.
+    ///   - wrapper: a command prefix that `exec`s containerd, to give it a different view of the machine.
     package static func with<R>(
         disabling: [String] = [],
         configuration: String = "",
@@ -119,13 +119,13 @@ package final class TestContainerd: Sendable {
         await server.stop(crash: crash)
     }
 
-    /// Kills containerd and all its containers at once, and removes its files in memory. The next start finds what a host has on
-    /// its disk after a power loss, except that writes which the kernel still holds are not lost.
+    /// Simulates a power loss by killing containerd and its containers and removing its volatile state. Unlike in a
+    /// real power loss, writes in the page cache survive.
     package func losePower() async {
         await server.stop(crash: true)
         killShims()
-        Leavings.unmountAll(below: directory)
-        await Leavings.removeContainers(of: namespace)
+        Leftovers.unmountAll(below: directory)
+        await Leftovers.removeContainers(of: namespace)
         TemporaryDirectory.remove("\(directory)/state")
     }
 
@@ -135,22 +135,22 @@ package final class TestContainerd: Sendable {
         try await ChildProcess.check("ctr", ["-a", address, "-n", namespace] + arguments)
     }
 
-    /// Stops containerd and everything that it started, and removes every trace, also cgroups of more namespaces.
+    /// Stops containerd and everything that it started, and removes their state, including the cgroups of `namespaces`.
     func remove(namespaces: [String] = []) async {
         await removeTasks()
         await server.stop(crash: false)
         killShims()
-        Leavings.unmountAll(below: directory)
-        for namespace in [namespace] + namespaces { await Leavings.removeContainers(of: namespace) }
+        Leftovers.unmountAll(below: directory)
+        for namespace in [namespace] + namespaces { await Leftovers.removeContainers(of: namespace) }
         if getenv("STELLAR_TEST_KEEP") == nil { TemporaryDirectory.remove(directory) }
     }
 
     private func killShims() {
-        let shims = Leavings.processes { arguments in
+        let shims = Leftovers.processes { arguments in
             arguments.contains(address) && arguments.contains { $0.contains("containerd-shim") }
         }
         for shim in shims {
-            for child in Leavings.children(of: shim) { _ = kill(child, SIGKILL) }
+            for child in Leftovers.children(of: shim) { _ = kill(child, SIGKILL) }
             _ = kill(shim, SIGKILL)
         }
     }

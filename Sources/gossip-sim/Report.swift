@@ -9,7 +9,7 @@ struct Report: ParsableCommand {
         abstract: "Writes convergence.svg and detection.svg; every run writes the same files."
     )
 
-    @Argument(help: "The folder to write them to.")
+    @Argument(help: "The directory to write them to.")
     var folder: String
 
     @Option(help: "Runs of each size; the plots show their median.")
@@ -90,7 +90,23 @@ struct Report: ParsableCommand {
     }
 }
 
-/// The times of one cluster that starts, spreads news and loses a node, in seconds.
+struct Membership: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Measures how fast a simulated cluster forms and detects a crash; prints simulated seconds."
+    )
+
+    @Option(help: "Nodes.")
+    var nodes = 30
+
+    func run() {
+        let measurement = Measurement(size: nodes, seed: 1)
+        print("join_seconds \(measurement.joins)")
+        print("update_seconds \(measurement.news)")
+        print("detection_seconds \(measurement.last)")
+    }
+}
+
+/// The seconds that a simulated cluster takes to form, to spread an update and to detect a crash.
 private struct Measurement {
     var joins = Double.nan
     var news = Double.nan

@@ -2,7 +2,7 @@ import ArgumentParser
 
 struct Clean: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Removes a cluster, whatever state it is in."
+        abstract: "Remove the lab cluster, whatever state it is in."
     )
 
     @OptionGroup var lab: Lab

@@ -2,12 +2,12 @@ import ArgumentParser
 import FoundationEssentials
 import StellarTestKit
 
-/// The folder of a cluster and the prefix of its names: enough to find it from another process.
+/// A lab cluster's directory and name prefix, which are enough to find the cluster from another process.
 struct Lab: ParsableArguments {
-    @Option(help: "The folder of all its files: a new one, or that of an earlier lab.")
+    @Option(help: "The directory for the lab's files. It must be new, or belong to an earlier lab.")
     var directory = "/var/lib/stellar-lab"
 
-    @Option(help: "The start of the names of its network namespaces.")
+    @Option(help: "The prefix for the names of the lab's network namespaces.")
     var prefix = "stllab"
 
     func cluster(of count: Int, containerd: StellarCluster.Containerd = .none) -> StellarCluster {
@@ -16,13 +16,13 @@ struct Lab: ParsableArguments {
 
     private var prefixFile: String { "\(directory)/prefix" }
 
-    /// Makes the folder and stores the prefix in it, so that a clean-up needs only the folder.
+    /// Creates the directory and saves the prefix in it, so that cleanup needs only the directory.
     func makeDirectory() throws {
         try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: true)
         try prefix.write(toFile: prefixFile, atomically: true, encoding: .utf8)
     }
 
-    /// The cluster of an earlier run, from its folders; nil without one.
+    /// Finds the cluster of an earlier run from its directories. Returns nil if there is none.
     func present() -> StellarCluster? {
         guard let names = try? FileManager.default.contentsOfDirectory(atPath: directory) else { return nil }
         var earlier = self
@@ -30,12 +30,12 @@ struct Lab: ParsableArguments {
         return earlier.cluster(of: (names.compactMap { Int($0) }.max() ?? -1) + 1)
     }
 
-    /// Attempts to remove it: a shim that is being killed holds its mount for a moment.
+    /// The number of removal attempts. A shim that is being killed briefly keeps its mount.
     static let attempts = 50
 
     /// Removes the cluster.
     ///
-    /// - Throws: if something is left.
+    /// - Throws: An error if anything could not be removed.
     func clean() async throws {
         guard let cluster = present() else { return }
         for _ in 0..<Self.attempts {

@@ -1,12 +1,13 @@
 import ArgumentParser
 
-/// Makes a cluster of several hosts on this machine that stays up: for `make lab`, `make lab-clean` and
-/// Benchmarks/cluster.sh. The hosts are those of the tests.
+/// Runs a persistent multi-node cluster on this machine, for `make lab`, `make lab-clean` and Benchmarks/cluster.sh.
+///
+/// It uses the same fixtures as the integration tests.
 @main
 struct StellarLab: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stellar-lab",
-        abstract: "Starts a cluster on this machine, each host in a network namespace, and removes it.",
+        abstract: "Run a test cluster on this machine, with each node in its own network namespace.",
         subcommands: [Up.self, Clean.self]
     )
 }

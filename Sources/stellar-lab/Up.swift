@@ -5,25 +5,25 @@ import StellarTestKit
 
 struct Up: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Starts a cluster and leaves it up. Removes an earlier one in the same folder first."
+        abstract: "Start a lab cluster, replacing any earlier one in the same directory."
     )
 
     @OptionGroup var lab: Lab
 
-    @Option(help: "The number of hosts, 1 to 250.")
+    @Option(help: "The number of nodes, from 1 to 250.")
     var nodes = 3
 
-    @Option(help: "none, shared (one for all hosts) or each (one per host).")
+    @Option(help: "How to run containerd: none, shared (one for all nodes) or each (one per node).")
     var containerd = StellarCluster.Containerd.each
 
-    @Flag(help: "Push no images to the lab's registry.")
+    @Flag(help: "Do not push images to the lab's registry.")
     var withoutImages = false
 
-    @Argument(parsing: .captureForPassthrough, help: "More flags of every stellar server.")
+    @Argument(parsing: .captureForPassthrough, help: "Extra flags to pass to each 'stellar server'.")
     var flags: [String] = []
 
     func validate() throws {
-        // The flags of the server capture these, too.
+        // The passthrough argument would otherwise capture the help flags.
         guard !flags.contains(where: { ["-h", "--help"].contains($0) }) else { throw CleanExit.helpRequest(self) }
         guard (1...250).contains(nodes) else { throw ValidationError("--nodes must be 1 to 250, not \(nodes)") }
     }
@@ -31,7 +31,7 @@ struct Up: AsyncParsableCommand {
     func run() async throws {
         try await checkMachine()
         if lab.present() != nil {
-            print("lab: removing the earlier one")
+            print("lab: removing the previous cluster")
             try await lab.clean()
         }
         try lab.makeDirectory()
@@ -42,12 +42,12 @@ struct Up: AsyncParsableCommand {
             for node in cluster.nodes where !node.tailOfLog().isEmpty {
                 print("--- \(node.name)\n\(node.tailOfLog(lines: 10))---")
             }
-            // Report the error of the start, not one of the clean-up.
+            // Report the startup error, not a cleanup error.
             try? await lab.clean()
             throw error
         }
         print(description(of: cluster))
-        // The cluster outlives this program: a return would end the fixtures and their processes.
+        // The cluster must outlive this process. Returning would stop the fixtures and their processes.
         fflush(nil)
         Glibc.exit(0)
     }
@@ -56,7 +56,7 @@ struct Up: AsyncParsableCommand {
         var needs = [Requirement.root, .netns]
         if containerd != .none { needs += [.containerd, .cni, .registry, .busybox, .redis] }
         for need in needs where await !need.isMet() {
-            throw ValidationError("this machine lacks \(need.name): \(need.remedy)")
+            throw ValidationError("this machine is missing \(need.name): \(need.remedy)")
         }
     }
 
@@ -66,7 +66,7 @@ struct Up: AsyncParsableCommand {
             try await cluster.pushRedis()
             _ = try await cluster.push("library/busybox", .busybox())
         }
-        // People may separate them with "--".
+        // The user may put "--" before the server flags.
         let flags = flags.filter { $0 != "--" }
         for node in cluster.nodes {
             node.flags = (node === cluster.nodes[0] ? [] : ["--peer", cluster.nodes[0].address]) + flags
@@ -76,7 +76,7 @@ struct Up: AsyncParsableCommand {
         for node in cluster.nodes { try await node.responds() }
     }
 
-    /// Writes a script that starts the daemon again, and the id of its process.
+    /// Writes the daemon's PID file and a script that restarts it.
     private func remember(_ node: StellarCluster.Node) throws {
         let words = node.command.map { "'\($0.replacing("'", with: "'\\''"))'" }
         let script = """
@@ -107,17 +107,17 @@ struct Up: AsyncParsableCommand {
                 "  \(sctl) --addr \(node.socket) deploy -f Examples/example.conf",
             ]
         }
-        lines += ["", "Faults of \(node.name), for example:"]
+        lines += ["", "To inject faults into \(node.name) or inspect it:"]
         var table = [
             ("kill -9 $(cat \(directory)/pid)", "kill the daemon"),
             ("\(directory)/start", "start it again"),
             ("ip -n \(hub) link set \(node.port) nomaster down", "pull the cable"),
             ("ip -n \(hub) link set \(node.port) master bridge up", "plug it in again"),
-            ("tail -f \(node.log)", "its log"),
-            ("nsenter --net=/run/netns/\(node.namespace) sh", "a shell in its network namespace"),
+            ("tail -f \(node.log)", "follow its log"),
+            ("nsenter --net=/run/netns/\(node.namespace) sh", "open a shell in its network namespace"),
         ]
         if let containerd = node.containerd {
-            table.append(("ctr -a \(containerd.address) -n \(node.containerdNamespace) tasks ls", "its containers"))
+            table.append(("ctr -a \(containerd.address) -n \(node.containerdNamespace) tasks ls", "list containers"))
         }
         let width = table.map(\.0.count).max() ?? 0
         lines += table.map { "  \($0.0)\(String(repeating: " ", count: width - $0.0.count))  # \($0.1)" }

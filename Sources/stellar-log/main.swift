@@ -1,14 +1,15 @@
-// stellar-log: writes what one container prints into its log, with the time and the stream of each line.
+// stellar-log writes a container's output to its log, with a timestamp and the stream name on each line.
 //
-// containerd's shim starts it for each container (binary logging, runtime/v2 of containerd): standard output comes on descriptor 3,
-// standard error on 4; closing 5 says that it is ready. It needs no daemon, and ends when both streams have ended.
+// containerd's shim starts one per container (binary logging in containerd's runtime/v2). Standard output arrives on
+// descriptor 3 and standard error on 4; closing descriptor 5 signals readiness. It runs without the daemon, and exits
+// when both streams have ended.
 //
 //     stellar-log path /var/lib/stellar/containers/shop.web.0/log size 10485760 files 5
 
 import Glibc
 import StellarLogs
 
-/// An output of the container.
+/// One output stream of the container.
 struct Source {
     var descriptor: Int32
     var splitter: LogSplitter
@@ -27,7 +28,7 @@ guard let path = options["path"], let size = options["size"].flatMap({ Int($0) }
 else {
     let usage = """
         usage: stellar-log path FILE size BYTES files NUMBER 3< OUTPUT 4< ERRORS
-        containerd runs it for each container, with what that prints on descriptors 3 and 4.
+        containerd runs this for each container, with its stdout on descriptor 3 and its stderr on descriptor 4.
 
         """
     let wantsHelp = CommandLine.arguments.contains("--help")
@@ -35,7 +36,7 @@ else {
     exit(wantsHelp ? 0 : 64)
 }
 
-// The shim sends SIGTERM when the container has ended, perhaps before its last lines are read.
+// The shim sends SIGTERM when the container exits, possibly before its last lines have been read.
 signal(SIGTERM, SIG_IGN)
 signal(SIGINT, SIG_IGN)
 signal(SIGHUP, SIG_IGN)
@@ -46,7 +47,8 @@ var sources = [
     Source(descriptor: 3, splitter: LogSplitter(.stdout)), Source(descriptor: 4, splitter: LogSplitter(.stderr)),
 ]
 var buffer = [UInt8](repeating: 0, count: 64 << 10)
-// Programs open /dev/stdout, also as users of a user namespace. The shim's pipes are root's, and have no name that others could open.
+// Containers reopen /dev/stdout, even from a user namespace. The shim's pipes belong to root, but have no path that
+// other users could open.
 for source in sources {
     var status = stat()
     if fstat(source.descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFIFO { fchmod(source.descriptor, 0o622) }

@@ -1,25 +1,32 @@
 import ArgumentParser
 import StellarDaemon
 
-/// `stellar config`: the default configuration.
+/// `stellar config`: prints the default configuration.
 struct Config: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Print the default configuration, to be edited and given to 'stellar server --config'."
+        abstract: "Print the default configuration.",
+        discussion: """
+            Save the output, edit it, and pass it to 'stellar server --config'.
+
+            EXAMPLES:
+              stellar config > /etc/stellar.json
+              stellar config --nic eth1 --peer 10.0.1.33 > /etc/stellar.json
+            """
     )
 
-    @Option(help: "The node's name (default: STELLAR_CONFIG_NODE_ID, or the host name).")
+    @Option(help: "The node's name. (env: STELLAR_CONFIG_NODE_ID; default: the host name)")
     var nodeID: String?
-
-    @Option(name: .shortAndLong, help: "The interface whose address to use (default: STELLAR_CONFIG_NIC, or detected).")
-    var nic: String?
 
     @Option(
         name: .shortAndLong,
-        help: "HOST[:PORT] of a node to join; may be repeated (default: STELLAR_CONFIG_PEERS)."
+        help: "Use the IP address of this network interface. (env: STELLAR_CONFIG_NIC; default: detected)"
     )
+    var nic: String?
+
+    @Option(name: .shortAndLong, help: "A node to join: HOST[:PORT]. Can be repeated. (env: STELLAR_CONFIG_PEERS)")
     var peer: [String] = []
 
-    @Option(help: "containerd's namespace (default: CONTAINERD_NAMESPACE, or default).")
+    @Option(help: "The containerd namespace. (env: CONTAINERD_NAMESPACE; default: default)")
     var namespace: String?
 
     func run() throws {

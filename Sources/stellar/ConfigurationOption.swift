@@ -6,7 +6,12 @@ import StellarDaemon
 struct ConfigurationOption: ParsableArguments {
     private static let standardFile = "/etc/stellar.json"
 
-    @Option(help: "The daemon's configuration file (default: the running daemon's settings, or \(standardFile)).")
+    @Option(
+        help: ArgumentHelp(
+            "The daemon's configuration file. (default: the running daemon's settings, or \(standardFile))",
+            valueName: "file"
+        )
+    )
     var config: String?
 
     func load() throws -> DaemonConfiguration {
@@ -22,7 +27,7 @@ struct ConfigurationOption: ParsableArguments {
         }
     }
 
-    /// Parses the command line of the running daemon, and changes to its working directory for the sake of relative paths.
+    /// Parses the command line of the running daemon, and enters its working directory to resolve relative paths.
     private static func runningServer() -> Server? {
         for process in HostDoctor.daemonProcesses() {
             guard let server = try? Stellar.parseAsRoot(process.arguments) as? Server else { continue }

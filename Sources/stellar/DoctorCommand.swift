@@ -1,13 +1,15 @@
 import ArgumentParser
 import StellarDaemon
 
-/// `stellar doctor`: what this host lacks to be a node.
+/// `stellar doctor`: checks that this host meets the requirements for a node.
 struct DoctorCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "doctor",
         abstract: "Check whether this machine can run as a node.",
-        discussion:
-            "Changes nothing. Works with and without a running daemon. Exits with 1 if there is a problem; warnings do not count."
+        discussion: """
+            This command changes nothing, and works whether or not the daemon is running. It exits with 1 if it finds \
+            a problem. Warnings do not affect the exit code.
+            """
     )
 
     @OptionGroup var settings: ConfigurationOption

@@ -5,8 +5,11 @@ import StellarDaemon
 struct HealthCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "health",
-        abstract: "Print how many other nodes this host's daemon sees, and its problems.",
-        discussion: "Exits with 1 if the daemon does not respond or reports a problem."
+        abstract: "Check the health of the local daemon.",
+        discussion: """
+            Prints the number of peers that the daemon sees, and any problems. Exits with 1 if the daemon does not \
+            respond or reports a problem.
+            """
     )
 
     @OptionGroup var settings: ConfigurationOption

@@ -13,9 +13,9 @@ import SwiftProtobuf
 ///
 /// It runs for every container that starts or is removed, so it uses one thread and one connection.
 enum IPAMPlugin {
-    /// A network configuration has some hundred bytes; with a previous result about a thousand.
+    /// The input size limit. A real network configuration is about 1 KB at most.
     private static let maximumInputBytes = 1 << 20
-    /// For all calls together; the daemon responds in milliseconds.
+    /// The timeout for each call. The daemon normally responds in milliseconds.
     private static let deadline = Duration.seconds(5)
 
     private static func standardInput() throws -> [UInt8] {
@@ -59,7 +59,7 @@ enum IPAMPlugin {
         )
     }
 
-    /// The TLS settings for the daemon's address, with the rules of sctl's options.
+    /// Builds the TLS settings for a TCP connection, using the same rules as sctl's options.
     private static func security(_ tls: IPAMPluginRequest.TLS) throws -> RPCTLSConfiguration.Client? {
         let files = ClientTLS(
             certificate: tls.cert,
@@ -94,7 +94,7 @@ enum IPAMPlugin {
             )
         } catch let error as RPCError {
             let fix =
-                error.tls == nil ? "" : " (IPAM config: socket, or cert, key, ca and skip_verify as sctl has them)"
+                error.tls == nil ? "" : " (IPAM config: socket, or cert, key, ca and skip_verify, as in sctl)"
             throw IPAMPluginFailure("\(method.path): \(error)\(fix)")
         }
     }
@@ -123,7 +123,7 @@ enum IPAMPlugin {
     private static func perform(_ request: IPAMPluginRequest) async throws -> String {
         switch request {
         case .describe:
-            write("CNI plugin \(IPAMPluginRequest.program): addresses of Stellar's containers\n", to: STDERR_FILENO)
+            write("CNI plugin \(IPAMPluginRequest.program): Stellar IP address management\n", to: STDERR_FILENO)
             return ""
         case .version:
             return IPAMPluginResult.versionText
@@ -152,11 +152,11 @@ enum IPAMPlugin {
         case .check(let target):
             let held = try await address(try connect(target), of: target)
             guard !held.isEmpty else {
-                throw IPAMPluginFailure("container \(target.containerID) holds no address on node \(target.nodeID)")
+                throw IPAMPluginFailure("container \(target.containerID) has no IP address on node \(target.nodeID)")
             }
             if let previous = target.previous, !previous.contains(where: { $0.description == held }) {
                 throw IPAMPluginFailure(
-                    "container \(target.containerID) holds \(held), which is not the address that ADD gave it"
+                    "container \(target.containerID) has \(held), which is not the address that ADD assigned"
                 )
             }
             return ""
@@ -182,7 +182,7 @@ enum IPAMPlugin {
         }
     }
 
-    /// The text to print, and the exit status.
+    /// Runs `body`, and returns the text to print and the exit status.
     private static func outcome(_ body: () async throws -> String) async -> (text: String, status: Int32) {
         do {
             return (try await body(), 0)

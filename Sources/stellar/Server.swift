@@ -5,119 +5,282 @@ import StellarDaemon
 /// `stellar server`: runs the daemon.
 struct Server: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Run the daemon until SIGTERM or SIGINT.",
+        abstract: "Run the Stellar daemon.",
         discussion: """
-            Flags override the configuration file. Containers keep running when the daemon stops. To drain and stop them first, \
-            send SIGUSR1. Certificate files are reloaded when they change, and on SIGHUP.
+            Flags override the configuration file. SIGTERM or SIGINT stops the daemon and leaves containers running. \
+            To drain and stop the containers first, send SIGUSR1. Certificate files are reloaded when they change, \
+            and on SIGHUP.
+
+            EXAMPLES:
+              stellar server                             # Create a cluster
+              stellar server --peer 10.0.1.33            # Join a cluster
+              stellar server --config /etc/stellar.json  # Use a configuration file
             """
     )
 
     @ParentCommand var parent: Stellar
-    @Option(help: "The configuration file (JSON, as 'stellar config' prints it).") var config: String?
-    @Option(name: .shortAndLong, help: "This node's name (default: the host name).") var nodeName: String?
-    @Option(name: .shortAndLong, help: "Directory for files that must survive a reboot (default: /var/lib/stellar).")
-    var dataDir: String?
-    @Option(name: .shortAndLong, help: "Directory for files that must not (default: /run/stellar).") var stateDir:
-        String?
-    @Option(help: "The bridge of the containers (default: stellar0).") var bridge: String?
-    @Option(name: .shortAndLong, help: "Host of the API (default: the bind address).") var agentAddr: String?
-    @Option(name: [.customShort("p"), .long], help: "Port of the API (default: 9000).") var agentPort: Int?
-    @Option(name: .shortAndLong, help: "containerd's socket (or the configuration file).") var containerdAddr: String?
-    @Option(help: "containerd's namespace (default: default).") var namespace: String?
-    @Option(help: "The network of all containers; each node gets a part of it (default: 172.16.0.0/12).") var subnet:
-        String?
+    @Option(help: ArgumentHelp("The JSON configuration file. To create one, use 'stellar config'.", valueName: "file"))
+    var config: String?
+    @Option(name: .shortAndLong, help: ArgumentHelp("This node's name. (default: the host name)", valueName: "name"))
+    var nodeName: String?
     @Option(
-        help:
-            """
-            Connects containers of different nodes: routes (default; nodes share a link), vxlan, or wireguard (encrypted); the \
-            same on all nodes.
-            """
+        name: .shortAndLong,
+        help: ArgumentHelp("The directory for persistent data. (default: /var/lib/stellar)", valueName: "path")
     )
-    var overlay: String?
-    @Option(help: "UDP port of vxlan (default: 4789).") var vxlanPort: Int?
-    @Option(name: .customLong("vxlan-id"), help: "The network's number in vxlan (default: 5461068).") var vxlanID: Int?
-    @Option(name: .customLong("wireguard-port"), help: "This node's UDP port of wireguard (default: 51820).")
-    var wireguardPort: Int?
-    @Option(name: [.customShort("t"), .long], help: "Gossip profile: local (default), lan or wan.")
-    var connectionType: String?
-    @Option(help: "Address that gossip listens on (default: detected).") var bindAddr: String?
-    @Option(help: "Address that other nodes reach this one on, as behind a NAT (default: the bind address).")
-    var advertiseAddr: String?
-    @Option(help: "Port that gossip listens on (default: 7946).") var bindPort: Int?
-    @Option(help: "Port that other nodes reach gossip on (default: the bind port).") var advertisePort: Int?
-    @Option(name: .customLong("proxy-http-port"), help: "The proxy's port.") var proxyHTTPPort: Int?
-    @Option(name: .customLong("proxy-https-port"), help: "The proxy's TLS port.") var proxyHTTPSPort: Int?
+    var dataDir: String?
+    @Option(
+        name: .shortAndLong,
+        help: ArgumentHelp(
+            "The directory for runtime state that must not survive a reboot. (default: /run/stellar)",
+            valueName: "path"
+        )
+    )
+    var stateDir: String?
+    @Option(help: ArgumentHelp("The network bridge for containers. (default: stellar0)", valueName: "name"))
+    var bridge: String?
+    @Option(
+        name: .shortAndLong,
+        help: ArgumentHelp("The address that the API listens on. (default: the bind address)", valueName: "address")
+    )
+    var agentAddr: String?
+    @Option(
+        name: [.customShort("p"), .long],
+        help: ArgumentHelp("The port that the API listens on. (default: 9000)", valueName: "port")
+    )
+    var agentPort: Int?
+    @Option(
+        name: .shortAndLong,
+        help: ArgumentHelp(
+            "The containerd socket, or a Stellar configuration file. (default: /run/containerd/containerd.sock)",
+            valueName: "path"
+        )
+    )
+    var containerdAddr: String?
+    @Option(help: "The containerd namespace. (default: default)") var namespace: String?
     @Option(
         help: ArgumentHelp(
-            "Address range of a CDN or load balancer in front of the proxy, whose X-Forwarded headers are trusted. Repeatable.",
+            "The IP range for all containers. Each node gets a subnet from it. (default: 172.16.0.0/12)",
+            valueName: "cidr"
+        )
+    )
+    var subnet: String?
+    @Option(
+        help: ArgumentHelp(
+            "How to connect containers on different nodes: routes (if the nodes share a link), vxlan, or "
+                + "wireguard (encrypted). Must be the same on all nodes. (default: routes)"
+        )
+    )
+    var overlay: String?
+    @Option(help: ArgumentHelp("The UDP port for VXLAN. (default: 4789)", valueName: "port")) var vxlanPort: Int?
+    @Option(
+        name: .customLong("vxlan-id"),
+        help: ArgumentHelp("The VXLAN network identifier. (default: 5461068)", valueName: "id")
+    )
+    var vxlanID: Int?
+    @Option(
+        name: .customLong("wireguard-port"),
+        help: ArgumentHelp("This node's UDP port for WireGuard. (default: 51820)", valueName: "port")
+    )
+    var wireguardPort: Int?
+    @Option(
+        name: [.customShort("t"), .long],
+        help: ArgumentHelp(
+            "The gossip timeout profile: local, lan or wan. Use the same on all nodes. (default: local)",
+            valueName: "profile"
+        )
+    )
+    var connectionType: String?
+    @Option(help: ArgumentHelp("The address that gossip listens on. (default: detected)", valueName: "address"))
+    var bindAddr: String?
+    @Option(
+        help: ArgumentHelp(
+            "The address that other nodes use to reach this node, such as its public address behind NAT. "
+                + "(default: the bind address)",
+            valueName: "address"
+        )
+    )
+    var advertiseAddr: String?
+    @Option(help: ArgumentHelp("The port that gossip listens on. (default: 7946)", valueName: "port"))
+    var bindPort: Int?
+    @Option(
+        help: ArgumentHelp("The gossip port that other nodes connect to. (default: the bind port)", valueName: "port")
+    )
+    var advertisePort: Int?
+    @Option(
+        name: .customLong("proxy-http-port"),
+        help: ArgumentHelp("The proxy's HTTP port. (default: 80)", valueName: "port")
+    )
+    var proxyHTTPPort: Int?
+    @Option(
+        name: .customLong("proxy-https-port"),
+        help: ArgumentHelp("The proxy's HTTPS port. (default: 443)", valueName: "port")
+    )
+    var proxyHTTPSPort: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Trust X-Forwarded headers from this IP range, such as that of a CDN or load balancer. Can be repeated.",
             valueName: "cidr"
         )
     )
     var proxyTrustedRange: [String] = []
-    @Option(name: .customLong("proxy-tls-email"), help: "The address that certificates are ordered with.")
+    @Option(
+        name: .customLong("proxy-tls-email"),
+        help: ArgumentHelp("The email address for the ACME account.", valueName: "email")
+    )
     var proxyTLSEmail: String?
     @Option(
         name: .customLong("proxy-acme-directory"),
-        help: "URL of the authority that certificates are ordered from (default: Let's Encrypt)."
+        help: ArgumentHelp(
+            "The directory URL of the ACME certificate authority. (default: Let's Encrypt)",
+            valueName: "url"
+        )
     )
     var proxyACMEDirectory: String?
     @Option(
         name: .customLong("proxy-acme-roots"),
-        help: "PEM file that the authority's own certificate is verified with (default: the host's)."
+        help: ArgumentHelp(
+            "The CA certificates (PEM) for verifying the ACME server. (default: the system's)",
+            valueName: "file"
+        )
     )
     var proxyACMERoots: String?
     @Option(
         name: .customLong("proxy-acme-account"),
-        help: "KEYID:KEY for an authority that knows its customers, or a file with it."
+        help: ArgumentHelp(
+            "The ACME external account binding: KEYID:KEY, or a file that contains it.",
+            valueName: "credentials"
+        )
     )
     var proxyACMEAccount: String?
-    @Option(help: "How long `sctl proxy list` waits for a replica (5s).") var proxyHealthcheckInterval: String?
-    @Option(help: "host:port of the resolvers for other names, with commas between them (default: the host's).")
+    @Option(
+        help: ArgumentHelp(
+            "How long 'sctl proxy list' waits for a replica to respond. (default: 5s)",
+            valueName: "duration"
+        )
+    )
+    var proxyHealthcheckInterval: String?
+    @Option(
+        help: ArgumentHelp(
+            "Comma-separated DNS servers (HOST:PORT) for names outside the cluster. (default: the host's resolvers)",
+            valueName: "addresses"
+        )
+    )
     var upstreamDNSAddr: String?
-    @Option(help: "HOST[:PORT] of a node to join; tried for ever, names resolved again each time; may be repeated.")
+    @Option(
+        help: ArgumentHelp(
+            "A node to join: HOST[:PORT]. The daemon retries indefinitely, and resolves the name on each "
+                + "attempt. Can be repeated.",
+            valueName: "address"
+        )
+    )
     var peer: [String] = []
-    @Option(help: "Only nodes with the same cluster name accept each other's gossip (default: none).")
+    @Option(
+        help: ArgumentHelp(
+            "Accept gossip only from nodes with the same cluster name. (default: none)",
+            valueName: "name"
+        )
+    )
     var clusterName: String?
-    @Option(help: "Encrypt gossip: 16, 24 or 32 bytes in base64 or hexadecimal, or a file. See: sctl cluster keys.")
+    @Option(
+        help: ArgumentHelp(
+            "The gossip encryption key: 16, 24 or 32 bytes in base64 or hexadecimal, or a file that contains "
+                + "it. See 'sctl cluster keys'.",
+            valueName: "key"
+        )
+    )
     var gossipKey: String?
-    @Flag(help: "Admit everyone who reaches the API, and do not encrypt gossip: for networks that you trust.")
+    @Flag(
+        help: ArgumentHelp(
+            "Turn off API authentication and gossip encryption. Anyone who can reach the API gets full "
+                + "control, so use this only on a trusted network."
+        )
+    )
     var insecure = false
-    @Option(help: "A token that admits this host to a cluster, or a file with it (env: STELLAR_JOIN).") var join:
-        String?
-    @Option(help: "How this node admits hosts: window (default), approve or token. See: sctl cluster admission.")
+    @Option(help: ArgumentHelp("A join token, or a file that contains one. (env: STELLAR_JOIN)", valueName: "token"))
+    var join: String?
+    @Option(
+        help: ArgumentHelp(
+            "How this node admits new hosts: window, approve (ignore the admission window) or token (tokens "
+                + "only). See 'sctl cluster admission'. (default: window)",
+            valueName: "mode"
+        )
+    )
     var admission: String?
-    @Option(help: "KEY=VALUE for placement; may be repeated.") var label: [String] = []
-    @Option(help: "A directory of CNI plugins, instead of the usual ones; may be repeated.")
+    @Option(help: ArgumentHelp("A node label for placement constraints. Can be repeated.", valueName: "key=value"))
+    var label: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "A directory of CNI plugins. Can be repeated. (default: /opt/cni/bin, /usr/lib/cni and others)",
+            valueName: "path"
+        )
+    )
     var cniBinPath: [String] = []
-    @Option(help: "The path of a runtime that apps may use; may be repeated. Names need no permission.")
+    @Option(
+        help: ArgumentHelp(
+            "Allow apps to use the container runtime at this path. Runtimes that are given by name are always "
+                + "allowed. Can be repeated.",
+            valueName: "path"
+        )
+    )
     var allowedRuntime: [String] = []
-    @Option(help: "A directory of this host that apps of the role deploy may mount; may be repeated.")
+    @Option(
+        help: ArgumentHelp(
+            "Allow users with the deploy role to bind-mount exactly this directory. Can be repeated.",
+            valueName: "path"
+        )
+    )
     var allowedMount: [String] = []
-    @Flag(help: "Let containers use the API and the gossip of nodes: they can then run anything on any node.")
+    @Flag(help: "Let containers reach the nodes' API and gossip ports. They can then run anything on any node.")
     var containerAccess = false
     @Flag(help: "Let containers reach the cloud's metadata service (169.254.169.254) and its credentials.")
     var metadataAccess = false
-    @Option(help: "A group of this host whose users may do what root may, as with Docker's group.")
+    @Option(
+        help: ArgumentHelp(
+            "Give the members of this Unix group the admin role, like Docker's docker group.",
+            valueName: "group"
+        )
+    )
     var adminGroup: String?
-    @Option(help: "Another domain in which the names of containers are found, beside stellar.")
+    @Option(help: "An additional DNS domain for services and replicas, besides .stellar.")
     var domain: String?
-    @Flag(help: "Let the nameserver have records in domains of others, such as db.example.com.")
+    @Flag(help: "Allow DNS records in public domains, such as db.example.com.")
     var foreignRecords = false
-    @Option(help: "How long a CNI plugin may take (a duration, default: 20s).") var cniTimeout: String?
-    @Option(help: "A network (CIDR) beside this node's containers that can use the nameserver; may be repeated.")
+    @Option(help: ArgumentHelp("The timeout for a CNI plugin. (default: 20s)", valueName: "duration"))
+    var cniTimeout: String?
+    @Option(
+        help: ArgumentHelp(
+            "Let this network use the nameserver, in addition to this node's containers. Can be repeated.",
+            valueName: "cidr"
+        )
+    )
     var dnsClient: [String] = []
-    @Option(help: "A directory of containerd's hosts.toml files (default: /etc/containerd/certs.d); may be repeated.")
+    @Option(
+        help: ArgumentHelp(
+            "A directory of containerd hosts.toml files. Can be repeated. (default: /etc/containerd/certs.d)",
+            valueName: "path"
+        )
+    )
     var registryHostsDir: [String] = []
-    @Option(name: .customLong("tls-cert"), help: "The API's certificate (PEM).") var tlsCertificate: String?
-    @Option(help: "The API's private key (PEM).") var tlsKey: String?
+    @Option(name: .customLong("tls-cert"), help: ArgumentHelp("The API's TLS certificate (PEM).", valueName: "file"))
+    var tlsCertificate: String?
+    @Option(help: ArgumentHelp("The private key (PEM) for --tls-cert.", valueName: "file")) var tlsKey: String?
     @Option(
         name: .customLong("tls-client-ca"),
-        help: "Serve only clients with a certificate of one of these authorities (PEM)."
+        help: ArgumentHelp("Require a client certificate from one of these CAs (PEM).", valueName: "file")
     )
     var tlsClientCA: String?
 
-    @Option(help: "The lowest level to log: debug, info (default), notice, warning or error.") var logLevel: String?
-    @Option(help: "How it is logged: text (default) or json, an object on each line.") var logFormat: String?
+    @Option(
+        help: ArgumentHelp(
+            "The lowest level to log: debug, info, notice, warning or error. (default: info)",
+            valueName: "level"
+        )
+    )
+    var logLevel: String?
+    @Option(
+        help: ArgumentHelp("The log format: text, or json (one object per line). (default: text)", valueName: "format")
+    )
+    var logFormat: String?
 
     func run() async throws {
         do {

@@ -3,12 +3,12 @@ import StellarAPI
 import StellarDaemon
 import StellarNet
 
-/// The daemon's command line: flags and verbs, no logic.
+/// The root command of the `stellar` binary.
 @main
 struct Stellar: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stellar",
-        abstract: "A cluster of container hosts without a master: the daemon of one node.",
+        abstract: "Run a node of a Stellar cluster.",
         version: "stellar version \(StellarVersion.description)",
         subcommands: [
             Server.self, Config.self, DoctorCommand.self, HealthCommand.self, NameserverCommand.self,
@@ -16,7 +16,7 @@ struct Stellar: AsyncParsableCommand {
         ]
     )
 
-    @Flag(name: [.customShort("D"), .long], help: "Log everything.")
+    @Flag(name: [.customShort("D"), .long], help: "Enable debug logging.")
     var debug = false
 
     static func main() async {

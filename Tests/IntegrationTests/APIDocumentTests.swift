@@ -5,18 +5,18 @@ import StellarTestKit
 import Synchronization
 import Testing
 
-/// `Docs/API.md` is true: its programs run.
+/// Runs the example programs in `Docs/Reference/API.md`.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .grpcio), .timeLimit(.minutes(10)))
 struct APIDocumentTests {
     private static let root = #filePath.replacing("/Tests/IntegrationTests/APIDocumentTests.swift", with: "")
 
-    private func block(_ language: String, of document: String = "Docs/API.md") throws -> String {
+    private func block(_ language: String, of document: String = "Docs/Reference/API.md") throws -> String {
         let text = try String(contentsOfFile: "\(Self.root)/\(document)", encoding: .utf8)
         let start = try #require(text.firstRange(of: "```\(language)\n"))
         return String(text[start.upperBound...].prefix { $0 != "`" })
     }
 
-    @Test func theProgramsOfTheDocumentWork() async throws {
+    @Test func documentedExamplesRun() async throws {
         try await StellarHost.with { host in
             _ = try await host.push("library/busybox", .busybox())
             let socket = "unix://\(host.stateDirectory)/stellar.sock"
@@ -36,9 +36,9 @@ struct APIDocumentTests {
         }
     }
 
-    /// The program in Swift, which this file repeats.
-    @Test(arguments: ["Docs/API.md", "Sources/StellarAPI/StellarAPI.docc/StellarAPI.md"])
-    func theDocumentHasTheTestedProgram(_ document: String) throws {
+    /// Checks that the documented Swift example matches the copy in this file.
+    @Test(arguments: ["Docs/Reference/API.md", "Sources/StellarAPI/StellarAPI.docc/StellarAPI.md"])
+    func documentContainsTestedExample(_ document: String) throws {
         func compact(_ text: String) -> String { text.filter { !$0.isWhitespace } }
         let source = compact(try String(contentsOfFile: #filePath, encoding: .utf8))
         let program = try block("swift", of: document).replacing("import StellarAPI\nimport StellarCore\n", with: "")

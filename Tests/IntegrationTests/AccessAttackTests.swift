@@ -4,7 +4,7 @@ import StellarRPC
 import StellarTestKit
 import Testing
 
-/// Attacks from the network on built daemons, each of which must fail.
+/// Network attacks on real daemons. Every attack must fail.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(10)))
 struct AccessAttackTests {
     /// The exit code of sctl for a refused call.
@@ -17,7 +17,7 @@ struct AccessAttackTests {
         return try await laptop.inside(environment + [BuiltProduct.path("sctl")] + arguments)
     }
 
-    /// Returns when the call has its first event.
+    /// Starts following events, and returns after the first event arrives.
     private func followEvents(on laptop: StellarCluster.Node) async throws -> BackgroundProcess {
         let environment = ["env", "HOME=\(laptop.directory)", "XDG_CONFIG_HOME=", "STELLAR_CONTEXT=default"]
         let command = laptop.wrapper + environment + [BuiltProduct.path("sctl"), "events", "-f"]
@@ -28,7 +28,7 @@ struct AccessAttackTests {
         return process
     }
 
-    /// The status of an empty call of each method.
+    /// Calls each method with an empty request, and returns the status codes.
     private func codes(
         _ methods: [RPCMethod],
         at url: String,
@@ -48,7 +48,7 @@ struct AccessAttackTests {
         return codes
     }
 
-    @Test func noMethodServesACallerWithoutItsRole() async throws {
+    @Test func everyMethodRequiresItsRole() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, stranger) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
@@ -77,7 +77,7 @@ struct AccessAttackTests {
         }
     }
 
-    @Test func hostsThatDoNotBelongAreNotAdmitted() async throws {
+    @Test func unauthorizedNodesAreNotAdmitted() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, host) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
@@ -93,27 +93,27 @@ struct AccessAttackTests {
             let login = try await node.sctl("cluster", "token", "create", "--role", "admin", "--name", "alice")
             try await Task.sleep(for: .seconds(1))
             for token in [late, login] { try await ask(["--join", token], until: "the token is unknown") }
-            // With a token, a host founds no cluster.
+            // A node that has a join token does not create its own cluster.
             host.flags = ["--join", late]
             try host.launch()
             try await eventually("it needs a peer") { host.logs("with --peer") ? true : nil }
             host.kill()
-            try await ask(["--node-name", node.name], until: "there is a live node")
+            try await ask(["--node-name", node.name], until: "a live node named")
             for (mode, text) in [
-                ("approve", "waiting to be admitted"), ("token", "only with a token"), ("window", nil),
+                ("approve", "waiting to be admitted"), ("token", "requires a join token"), ("window", nil),
             ] {
                 await node.stop()
                 node.flags = ["--admission", mode]
                 try await node.start()
                 if let text { try await ask([], until: text) }
             }
-            // The window is open, and not for a network that the node is not connected to.
+            // The join window is open, but only for networks that the node is directly connected to.
             try await host.move(to: "10.78.0.2")
             for (side, network) in [(host, "10.77.0.0/24"), (node, "10.78.0.0/24")] {
                 _ = try await side.inside("ip", "route", "add", network, "dev", "eth0")
             }
             try await ask([], until: "waiting to be admitted")
-            // With a token it may, also with a clock that is years wrong.
+            // A token admits the node, even if its clock is wrong by years.
             try await host.shiftClock(by: .seconds(-1000 * 86_400))
             host.useSandbox(["env", "STELLAR_JOIN=\(try await node.sctl("cluster", "token", "create"))"])
             try await host.start()
@@ -121,7 +121,7 @@ struct AccessAttackTests {
         }
     }
 
-    @Test func aNeighbourOnAPublicNetworkWaitsUnlessTheWindowIsOpenedByHand() async throws {
+    @Test func joinFromPublicNetworkWaitsUnlessWindowIsOpenedManually() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, neighbour) = (cluster.nodes[0], cluster.nodes[1])
             try await node.move(to: "203.0.113.1")
@@ -136,7 +136,7 @@ struct AccessAttackTests {
         }
     }
 
-    @Test func aLoginForSomeAppsTouchesNoOthers() async throws {
+    @Test func appScopedLoginCannotAccessOtherApps() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
@@ -171,7 +171,7 @@ struct AccessAttackTests {
         }
     }
 
-    /// Replaces the `s` of the first certificate's signature by `n - s`, which is valid, too (SEC 1, section 4.1.4).
+    /// Replaces `s` in the first certificate's signature with `n - s`, which is also valid (SEC 1, section 4.1.4).
     private static let rewrite = """
         import base64, re, sys
         text = open(sys.argv[1]).read()
@@ -185,7 +185,7 @@ struct AccessAttackTests {
         print(text.replace(old, base64.encodebytes(der[:2] + len(body).to_bytes(2) + body).decode()))
         """
 
-    @Test func aRevocationEndsOpenCallsAndRewrittenCertificates() async throws {
+    @Test func revocationClosesOpenCallsAndCoversReencodedCertificates() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             try await first.start()
@@ -204,13 +204,13 @@ struct AccessAttackTests {
                 try await second.run("cluster", "access", "revoke", "eve").status == 0 ? true : nil
             }
             _ = try await eventually("the call ends") { open.status }
-            #expect(try String(contentsOfFile: open.log, encoding: .utf8).contains("your access may have ended"))
+            #expect(try String(contentsOfFile: open.log, encoding: .utf8).contains("may no longer be valid"))
             #expect(try await sctl(on: laptop, "cluster", "nodes").status == Self.refused)
             #expect(try await sctl(on: laptop, "login", grant()).status == 0)
         }
     }
 
-    @Test func aRemovedNodeSignsNothingThatIsAccepted() async throws {
+    @Test func certificatesSignedByRemovedNodeAreRejected() async throws {
         try await StellarCluster.with(2) { cluster in
             try await cluster.form()
             let (node, thief) = (cluster.nodes[0], cluster.nodes[1])
@@ -242,15 +242,15 @@ struct AccessAttackTests {
                     expiry: Int64(Date().timeIntervalSince1970) + 3600
                 )
                 let result = try await call(with: thief.file("forged", forged + key.pem), "cluster", "access", "list")
-                #expect(result.errors.contains("only clients that it knows"), "\(role) \(name): \(result)")
+                #expect(result.errors.contains("not logged in to this cluster"), "\(role) \(name): \(result)")
             }
-            // The rotation ends the login that asks for it, and still reports back.
+            // The rotation invalidates the login that requested it, but still returns its result.
             let rotation = try await call(with: login, "cluster", "rotate")
             #expect(rotation.status == 0, "\(rotation)")
         }
     }
 
-    @Test func theTokensOfARevokedAdminEndWithIt() async throws {
+    @Test func revokingAdminInvalidatesItsTokens() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
@@ -264,13 +264,13 @@ struct AccessAttackTests {
         }
     }
 
-    /// A thief has a node's certificate and an open connection, on which it could fetch the new gossip key.
-    @Test func aRotationLeavesAThiefNoGossipKey() async throws {
+    /// The attacker has a node's certificate and an open connection, and tries to fetch the new gossip key over it.
+    @Test func stolenCertificateCannotFetchRotatedGossipKey() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             second.flags = ["--peer", first.address]
             for node in [first, second] { try await node.start() }
-            // A key that the node which leads the change does not have.
+            // Add a key that the node coordinating the rotation does not have.
             await first.stop()
             _ = try await second.run("cluster", "keys", "add", String(repeating: "ab", count: 16))
             #expect(try await second.run("cluster", "keys", "list").output.split(separator: "\n").count == 3)
@@ -286,16 +286,17 @@ struct AccessAttackTests {
                 try String(contentsOfFile: open.log, encoding: .utf8).contains(call)
             }
             try await first.sctl("cluster", "token", "create")
-            try await eventually("the call is open") { try saw("Access/CreateToken") ? true : nil }
+            try await eventually("the call is open") { try saw("created a token") ? true : nil }
             try await first.sctl("cluster", "rotate")
             _ = try await eventually("the call ends") { open.status }
-            #expect(try !saw("Access/ChangeAuthority"))
+            #expect(try !saw("rotated the certificate authority"))
             #expect(try await first.sctl("cluster", "keys", "list").split(separator: "\n").count == 2)
         }
     }
 
-    /// Neither of them is alone afterwards. The old key must not stay: a removed node has it.
-    @Test func twoNodesThatMissedANewKeyTogetherComeBack() async throws {
+    /// The two nodes still reach each other, so neither is isolated. The old key must be dropped, because a removed
+    /// node has it.
+    @Test func twoNodesRejoinAfterMissingKeyRotation() async throws {
         try await StellarCluster.with(4) { cluster in
             try await cluster.form()
             let (first, away) = (cluster.nodes[0], Array(cluster.nodes.suffix(2)))
@@ -314,7 +315,7 @@ struct AccessAttackTests {
         }
     }
 
-    @Test func anOpenCallEndsWithItsLogin() async throws {
+    @Test func openCallClosesWhenLoginExpires() async throws {
         try await StellarCluster.with(2) { cluster in
             let (node, laptop) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
@@ -326,7 +327,7 @@ struct AccessAttackTests {
         }
     }
 
-    @Test func aRotationHidesNoLoginAndStrandsNoHost() async throws {
+    @Test func rotationKeepsNewLoginsRevocableAndPendingNodesJoinable() async throws {
         try await StellarCluster.with(3) { cluster in
             let (node, host, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             try await node.start()

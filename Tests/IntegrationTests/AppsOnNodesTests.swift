@@ -2,11 +2,11 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Apps over several nodes: built daemons, each in a network namespace of its own, on one containerd.
+/// Apps that span several nodes. Each daemon has its own network namespace, and all share one containerd.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .redis), .timeLimit(.minutes(30)))
 struct AppsOnNodesTests {
-    /// Runs the commands of the original's README on its two nodes.
-    @Test func theReadmeWorksOnTwoNodes() async throws {
+    /// Runs the commands from the original Stellar's README on two nodes.
+    @Test func originalCommandsWorkOnTwoNodes() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             try await cluster.pushRedis()
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
@@ -24,7 +24,7 @@ struct AppsOnNodesTests {
             let records = try await first.sctl("nameserver", "list")
             #expect(records.contains("example.redis.stellar") && records.contains("nil"), "\(records)")
 
-            // The other node shows the same.
+            // The other node reports the same state.
             try await second.shows("example", "running")
             try await eventually("the other node has the names", every: .milliseconds(200)) {
                 try await second.sctl("nameserver", "list") == records ? true : nil
@@ -37,7 +37,7 @@ struct AppsOnNodesTests {
         }
     }
 
-    @Test func aRestartedNodeAppliesMissedCommands() async throws {
+    @Test func restartedNodeAppliesMissedCommands() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -56,7 +56,7 @@ struct AppsOnNodesTests {
 
             third.kill()
             try await first.sees([(third, "dead")])
-            // The state of its replica is unknown, and its name is not resolved any more.
+            // The state of the dead node's replica is unknown, and its DNS name no longer resolves.
             let list = try await first.sctl("apps", "list")
             #expect(list.contains("2 of 3 running, 1 on \(third.name) (dead)") && list.contains("ago"), "\(list)")
             try await eventually("its name is left out", every: .milliseconds(200)) {
@@ -66,8 +66,8 @@ struct AppsOnNodesTests {
                     ? true : nil
             }
             let why = try await second.sctl("why", "demo")
-            #expect(why.contains(third.name) && why.contains("dead"), "\(why)")
-            // A change runs on the reachable nodes, names the node that it waits for, and succeeds.
+            #expect(why.contains(third.name) && why.contains("is down"), "\(why)")
+            // A deploy updates the reachable nodes, reports the node that is still pending, and succeeds.
             let changed = try first.file("changed.json", Self.app(image, replicas: 3, script: "sleep 2000"))
             let change = try await second.run("apps", "create", "-f", changed)
             #expect(change.status == 0 && change.errors.contains(third.name), "\(change)")
@@ -77,7 +77,7 @@ struct AppsOnNodesTests {
             try await third.start()
             try await first.shows("demo", "running", replicas: 4)
             try await third.shows("demo", "running", replicas: 4)
-            // Its old container runs until it is replaced.
+            // The node's old container keeps running until it is replaced.
             try await eventually("it runs the new version") {
                 let ids = try await third.running()
                 guard ids.count == 1 else { return nil as Bool? }
@@ -113,7 +113,7 @@ struct AppsOnNodesTests {
                 return try await group.reduce(into: []) { $0.append($1) }
             }
             #expect(outcomes.contains { $0.status == 0 }, "\(outcomes)")
-            // 7: another command came after it.
+            // Exit status 7: superseded by a newer command.
             #expect(outcomes.allSatisfy { [0, 7].contains($0.status) }, "\(outcomes)")
             try await eventually("each replica runs once, and all in the same form", every: .milliseconds(500)) {
                 () -> Bool? in
@@ -134,9 +134,9 @@ struct AppsOnNodesTests {
         }
     }
 
-    /// Gives each command to another node right after the previous one. All datagrams are dropped, so that a node receives the
-    /// writes only with an exchange many seconds later.
-    @Test func eachNodeBuildsOnThePreviousCommand() async throws {
+    /// Sends consecutive commands to different nodes. UDP is dropped, so writes replicate only through the periodic
+    /// sync, many seconds later.
+    @Test func commandsSeeEarlierCommandsFromOtherNodes() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
@@ -164,7 +164,7 @@ struct AppsOnNodesTests {
         }
     }
 
-    /// Its replicas stay on a dead node, however long a test takes.
+    /// An app whose replicas are not rescheduled from a dead node, however long the test takes.
     private static func app(_ image: String, replicas: Int, script: String = "sleep 1000") -> String {
         """
         {"name": "demo", "services": [{"name": "main", "image": "\(image)", "replicas": \(replicas), "lost_after": "1h",
@@ -174,7 +174,7 @@ struct AppsOnNodesTests {
 }
 
 extension StellarCluster.Node {
-    /// The leftovers once they stay the same for a second.
+    /// Returns the leftovers after they have been stable for one second.
     func steadyLeftovers() async throws -> String {
         try await eventually("the leftovers of \(name) stay the same", within: .seconds(180)) {
             let first = try await leftovers()

@@ -1,10 +1,10 @@
 import StellarTestKit
 import Testing
 
-/// Commands at the same time, and commands about unknown names.
+/// Concurrent commands, and commands with unknown names.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct AtOnceTests {
-    @Test func aCreateDuringADeleteRunsAfterIt() async throws {
+    @Test func createWaitsForRunningDelete() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
@@ -18,7 +18,7 @@ struct AtOnceTests {
                 ["--addr", host.address, "apps", "delete", "same"],
                 log: "\(host.directory)/sctl.log"
             )
-            // The list has no app whose delete is accepted.
+            // An app disappears from the list as soon as its delete is accepted.
             try await eventually("the delete is accepted") {
                 try await host.sctl("apps", "list").contains("same") ? nil : true
             }
@@ -33,7 +33,7 @@ struct AtOnceTests {
         }
     }
 
-    @Test func aDeleteDuringACreateAbortsIt() async throws {
+    @Test func deleteCancelsRunningCreate() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
@@ -47,7 +47,7 @@ struct AtOnceTests {
                 try await host.sctl("apps", "list").contains("brief") ? true : nil
             }
             try await host.sctl("apps", "delete", "brief")
-            // 0: it finished before the delete. 7, 9: the delete aborted it.
+            // Exit status 0: the create finished first. 7 or 9: the delete cancelled it.
             let status = try await eventually("the create ends") { create.status }
             #expect([0, 7, 9].contains(status), "\(status)")
             #expect(!(try await host.sctl("apps", "list").contains("brief")))
@@ -55,12 +55,12 @@ struct AtOnceTests {
         }
     }
 
-    @Test func unknownNamesAreNotFoundAndNothingHappens() async throws {
+    @Test func unknownNamesFailWithoutSideEffects() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("there", image, "sleep 1000")))
             let pid = try await host.pid("there.main.0")
-            // A prefix is not a name (defect D13 of the original).
+            // A prefix of a name must not match (defect D13 in the original Stellar).
             for name in ["nope", "ther", "there.mai", "there.main.1", "there.main.0.x", "there.", "../there", "THERE"] {
                 for verb in ["delete", "restart", "inspect"] {
                     let result = try await host.run("apps", verb, name)

@@ -2,17 +2,17 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Apps whose images are broken, wrong or unavailable: the error names image and cause, nothing is left behind, and the same
-/// create succeeds once the registry is healthy.
+/// Apps with broken, invalid or unavailable images. The error must name the image and the cause, nothing may be left
+/// behind, and the same create must succeed once the registry is healthy.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .serialized, .timeLimit(.minutes(10)))
 struct BadImageTests {
     /// A fault of a registry or an image.
     struct BadImage: Sendable {
         /// The name of the app and of the repository.
         var name: String
-        /// Texts that the error must have, beside the image's name.
+        /// Strings that the error must contain, in addition to the image name.
         var texts: [String]
-        /// A bad image; nil for a good one with a fault of the registry.
+        /// The broken image, or nil to serve a good image from a faulty registry.
         var image: BuiltImage?
         var fault: ImageServer.Fault?
     }
@@ -26,7 +26,7 @@ struct BadImageTests {
         """
     }
 
-    /// Runs `body` for each element, four at a time: the machine is busy and not overloaded.
+    /// Runs `body` for each element, four at a time to avoid overloading the machine.
     private func concurrently<Element: Sendable>(
         _ elements: [Element],
         _ body: @escaping @Sendable (Element) async throws -> Void
@@ -49,7 +49,7 @@ struct BadImageTests {
         BadImage(name: name, texts: texts, fault: { _, _ in response })
     }
 
-    /// The registry changes the responses to requests that `matches`.
+    /// The registry modifies its responses to the requests that `matches` selects.
     private func faulty(
         _ name: String,
         _ image: BuiltImage,
@@ -79,7 +79,7 @@ struct BadImageTests {
         ]
         typealias Change = @Sendable (inout FakeRegistry.Response) -> Void
         let layers: [(String, [String], Change)] = [
-            // The retry from there on breaks off, too.
+            // The resumed download is cut off too.
             ("cut", ["at byte 100000 of"], { $0.cutAfter = $0.status == 206 ? 0 : 100_000 }),
             ("liar", ["corrupt", "expected sha256:", "got sha256:"], { $0.body[1000] ^= 1 }),
             ("short", ["corrupt"], { $0.body.removeLast(100) }),
@@ -126,14 +126,14 @@ struct BadImageTests {
         }
     }
 
-    @Test func everyFaultIsNamedLeavesNothingAndIsRecoverable() async throws {
+    @Test func pullFailuresAreReportedCleanedUpAndRecoverable() async throws {
         try await StellarHost.with { host in
             try await TemporaryDirectory.with { directory in
                 try await ImageServer.with { server in
                     let base = try await ImageBuilder.busybox()
                     func build(_ name: String, _ change: (inout ImageBuilder) -> Void) async throws -> BuiltImage {
                         var builder = base
-                        // A layer of its own for each image, above the shared ones.
+                        // Give each image a unique layer on top of the shared ones.
                         builder.layers.append([.init("data", .random(300_000))])
                         change(&builder)
                         return try await builder.build(in: "\(directory)/\(name)")
@@ -164,7 +164,7 @@ struct BadImageTests {
                     #expect(try await host.sctl("apps", "list", "--output", "json").contains("main") == false)
 
                     for badImage in badImages {
-                        // A bad image is replaced by a good one; for the others the fault ends.
+                        // Replace a bad image with a good one. In the other cases, clear the registry fault.
                         let image = badImage.fault == nil ? good : badImage.image ?? good
                         server.serve(image, as: badImage.name)
                     }
@@ -180,8 +180,7 @@ struct BadImageTests {
         }
     }
 
-    /// A pull waits for a slow registry. A pull that hangs ends when its app is deleted.
-    @Test func aSlowRegistryIsWaitedForAndADeleteEndsAHangingPull() async throws {
+    @Test func slowPullSucceedsAndDeleteCancelsHungPull() async throws {
         try await StellarHost.with { host in
             try await TemporaryDirectory.with { directory in
                 try await ImageServer.with { server in

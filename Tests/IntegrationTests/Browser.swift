@@ -16,7 +16,7 @@ struct Browser {
         hostRule: String,
         _ body: (Browser) async throws -> Void
     ) async throws {
-        // In its own PID namespace, so that killing it also ends every process of the browser.
+        // Use a separate PID namespace, so that killing the driver also kills all browser processes.
         let command =
             host.wrapper + ["unshare", "--pid", "--kill-child", "--mount-proc", "chromedriver", "--port=9515"]
         let server = try BackgroundProcess(

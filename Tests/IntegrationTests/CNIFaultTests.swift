@@ -3,17 +3,17 @@ import Glibc
 import StellarTestKit
 import Testing
 
-/// Faults of CNI during a create: the error names the plugin and the fix, nothing is left on the host, and the same create
-/// succeeds after the fault.
+/// CNI failures during a create. The error must name the plugin and the fix, nothing may be left on the host, and the
+/// same create must succeed afterwards.
 ///
-/// Each test runs its faults on one host, one after the other, because the start of a host takes longer than a fault. After each
-/// fault the host must be as before, so that no fault hides another.
+/// Each test injects its faults one after another on a single host, because starting a host is slow. The host must
+/// return to its original state after each fault, so that one fault cannot mask another.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
 struct CNIFaultTests {
-    /// A directory of plugins that a test can spoil: shell scripts before the real ones.
+    /// A directory of shell scripts that wrap the real plugins, so that a test can inject failures.
     private struct Plugins {
         let directory: String
-        /// The distribution's folder of plugins.
+        /// The distribution's plugin directory.
         let real: String
 
         init(in host: StellarHost) throws {
@@ -26,12 +26,12 @@ struct CNIFaultTests {
             try restore("loopback")
         }
 
-        /// Makes a plugin work.
+        /// Restores a plugin's normal behaviour.
         func restore(_ name: String) throws {
             try write(name, "exec \(real)/\(name)")
         }
 
-        /// Makes `bridge` run these shell lines for one command; the others work.
+        /// Makes `bridge` run these shell lines for one CNI command. Other commands are unaffected.
         func spoil(_ lines: String, of command: String = "ADD") throws {
             try write("bridge", "if [ \"$CNI_COMMAND\" = \(command) ]; then\n\(lines)\nfi\nexec \(real)/bridge")
         }
@@ -40,7 +40,7 @@ struct CNIFaultTests {
             try FileManager.default.removeItem(atPath: "\(directory)/\(name)")
         }
 
-        /// Replaces the file at once: a shell may be reading the old one.
+        /// Replaces the file atomically, because a shell may be reading the old one.
         private func write(_ name: String, _ lines: String) throws {
             let path = "\(directory)/\(name)"
             try TemporaryDirectory.write("#!/bin/sh\n\(lines)\n".utf8, to: path + ".new")
@@ -58,7 +58,7 @@ struct CNIFaultTests {
         """
     }
 
-    /// A host whose plugins the test can spoil, and the file of an app with one container on the network.
+    /// Runs `body` with a host, its plugin wrappers, and an app file with one networked container.
     private func withHost(
         _ body: (_ host: StellarHost, _ plugins: Plugins, _ file: String) async throws -> Void
     ) async throws {
@@ -71,7 +71,7 @@ struct CNIFaultTests {
         }
     }
 
-    /// The create must fail with an error that has all `parts`, and leave nothing.
+    /// Expects the create to fail with an error that contains all `parts`, and to leave nothing behind.
     private func expectFailure(
         _ host: StellarHost,
         _ file: String,
@@ -106,7 +106,7 @@ struct CNIFaultTests {
         try await nothingIsLeft(host, before: before)
     }
 
-    @Test func faultsOfPluginsAreNamedAndUndone() async throws {
+    @Test func pluginFailuresAreReportedAndCleanedUp() async throws {
         try await withHost { host, plugins, file in
             let before = try await host.leftovers()
             try await misbehaving(host, plugins, file, before)
@@ -116,7 +116,7 @@ struct CNIFaultTests {
         }
     }
 
-    @Test func faultsOfTheHostAreNamedAndUndone() async throws {
+    @Test func hostNetworkFailuresAreReportedAndCleanedUp() async throws {
         try await withHost { host, plugins, file in
             let before = try await host.leftovers()
             try await bridgeOfOthers(host, file, before)
@@ -180,7 +180,7 @@ struct CNIFaultTests {
             try plugins.restore(name)
         }
         try await expectSuccess(host, file, before: before)
-        // A daemon that starts without a plugin runs, and reports it.
+        // The daemon starts even if a plugin is missing, and reports the problem.
         await host.stop()
         try plugins.remove("bridge")
         try await host.start()
@@ -214,7 +214,8 @@ struct CNIFaultTests {
         try await expectSuccess(host, file, before: before)
     }
 
-    /// If DEL fails, the daemon itself detaches the container. If CHECK fails at a restart, the daemon attaches the container again.
+    /// If DEL fails, the daemon detaches the container itself. If CHECK fails after a restart, the daemon reattaches
+    /// the container.
     private func failingAtDeleteAndCheck(
         _ host: StellarHost,
         _ plugins: Plugins,
@@ -240,7 +241,7 @@ struct CNIFaultTests {
         try await nothingIsLeft(host, before: before)
     }
 
-    /// The address of the container, from the nameserver.
+    /// Looks up the container's IP address in the nameserver.
     private func address(_ host: StellarHost) async throws -> String {
         let list = try await host.sctl("nameserver", "list")
         let line = try #require(list.split(separator: "\n").first { $0.hasPrefix("net.main.0.stellar") }, "\(list)")
@@ -252,14 +253,14 @@ struct CNIFaultTests {
             .split(separator: " ").dropFirst(3).first.map(String.init)
         let prefix = try #require(gateway?.split(separator: "/").last)
         let foreign = "\(host.subnet.replacing("0.0/16", with: "0.7"))/\(prefix)"
-        // Another program gives the bridge another address, in this node's subnet.
+        // Another process changes the bridge's address to a different one in this node's subnet.
         try await ChildProcess.check("ip", ["address", "flush", "dev", host.bridge])
         try await ChildProcess.check("ip", ["address", "add", foreign, "dev", host.bridge])
         let names = [
             "bridge \(host.bridge)", foreign, "ip address del \(foreign) dev \(host.bridge)",
         ]
         try await expectFailure(host, file, naming: names, before: before)
-        // The same for a daemon that starts now: it runs, and resolves names once the address is right.
+        // A daemon that starts in this state runs, and serves DNS once the address is fixed.
         await host.stop()
         try await host.start()
         try await expectFailure(host, file, naming: names, before: before)
@@ -284,12 +285,12 @@ struct CNIFaultTests {
         try await expectSuccess(host, file, before: before)
     }
 
-    /// The daemon starts again with a smaller network: a /19 gives each node a /29, with five addresses for containers.
+    /// Restarts the daemon with a smaller network: a /19 gives each node a /29, with five addresses for containers.
     private func exhaustedSubnet(_ host: StellarHost, _ file: String) async throws {
         await host.stop()
         host.flags += ["--subnet", host.subnet.replacing("/16", with: "/19")]
         try await host.start()
-        // With the firewall's rules of the new subnet.
+        // The baseline includes the firewall rules for the new subnet.
         let before = try await host.leftovers()
         let one = String(decoding: FileManager.default.contents(atPath: file) ?? Data(), as: UTF8.self)
         let many = try host.file("many.json", one.replacing("\"replicas\": 1", with: "\"replicas\": 6"))
@@ -318,7 +319,7 @@ struct CNIFaultTests {
         try await nothingIsLeft(host, before: before)
     }
 
-    /// Port 53 on the gateway's address is taken: the daemon runs and reports it, and resolves names once the port is free.
+    /// If port 53 on the gateway address is in use, the daemon reports it, and serves DNS once the port is free.
     private func takenPort(_ host: StellarHost, _ file: String, _ before: String) async throws {
         let gateway = host.subnet.replacing("0.0/16", with: "0.1")
         await host.stop()
@@ -338,7 +339,7 @@ struct CNIFaultTests {
         let health = try await host.run("cluster", "health")
         #expect(health.status == 5)
         #expect(health.errors.contains("\(gateway):53/udp"), "\(health.errors)")
-        // An app runs all the same; the create warns about the nameserver.
+        // The app still runs, and the create warns about the nameserver.
         let created = try await host.run("apps", "create", "-f", file)
         #expect(created.status == 0)
         #expect(created.errors.contains("\(gateway):53/udp"), "\(created.errors)")

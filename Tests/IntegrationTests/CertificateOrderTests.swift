@@ -5,13 +5,13 @@ import StellarStore
 import StellarTestKit
 import Testing
 
-/// Certificates for public names, ordered from pebble: an authority that checks names as Let's Encrypt does.
+/// Orders certificates for public host names from Pebble, a test CA that validates names as Let's Encrypt does.
 @Suite(
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .pebble, .memberlist),
     .timeLimit(.minutes(10))
 )
 struct CertificateOrderTests {
-    @Test func aPublicNameGetsACertificate() async throws {
+    @Test func publicHostNameGetsCertificate() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let node = cluster.nodes[0]
@@ -19,7 +19,7 @@ struct CertificateOrderTests {
             defer { authority.stop() }
             node.flags = ["--proxy-acme-directory", authority.directory, "--proxy-acme-roots", authority.roots]
             try await node.start()
-            // The name of one leads to the node, that of the other to nowhere.
+            // One host name resolves to the node. The other resolves to an address with no listener.
             for name in ["shop", "lost"] {
                 try await node.sctl("apps", "create", "-f", node.file("\(name).json", Self.app(name, image)))
             }
@@ -37,8 +37,8 @@ struct CertificateOrderTests {
         }
     }
 
-    /// The authority's requests reach one node, whichever has ordered. A node that joins later needs no order.
-    @Test func allNodesHaveOneCertificateForEachHost() async throws {
+    /// The CA's challenges all reach one node, whichever node placed the order. A node that joins later orders nothing.
+    @Test func nodesShareOneCertificatePerHostName() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
@@ -67,14 +67,14 @@ struct CertificateOrderTests {
             try await late.start()
             for node in [first, late] {
                 for host in hosts {
-                    // The first one that it serves.
+                    // Check the first certificate that the node serves.
                     let served = try await eventually("\(node.name) serves \(host)") {
                         try await certificate(host, node)
                     }
                     #expect(served == certificates[host])
                 }
             }
-            // New processes of Caddy, one of them without its files, order nothing.
+            // Restarted Caddy processes order nothing, even the one that lost its files.
             try await first.sctl("apps", "delete", "many")
             try await eventually("Caddy has ended") { try await certificate(hosts[0], late) == nil ? true : nil }
             await late.stop()
@@ -86,7 +86,7 @@ struct CertificateOrderTests {
                 #expect(served == certificates[hosts[0]])
             }
             #expect(authority.issued() == hosts.count)
-            // One authority for private names, too.
+            // The nodes also share one CA for private host names.
             let path = "proxy/storage/pki/authorities/local/root.crt"
             let roots = cluster.nodes.map {
                 try? String(contentsOfFile: "\($0.dataDirectory)/\(path)", encoding: .utf8)
@@ -108,7 +108,7 @@ struct CertificateOrderTests {
         }
     }
 
-    @Test func aCertificateOfAPersonReachesAllNodes() async throws {
+    @Test func uploadedCertificateReachesAllNodes() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
@@ -144,8 +144,9 @@ struct CertificateOrderTests {
         }
     }
 
-    /// The authority is slow, and refuses at first. Its certificates are so short that each needs a successor at once.
-    @Test func anotherNodeRenewsWhenTheOneThatOrderedIsDead() async throws {
+    /// The CA is slow and rejects orders at first. Its certificates are so short-lived that each is due for renewal
+    /// immediately.
+    @Test func anotherNodeRenewsWhenOrderingNodeIsDown() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
@@ -180,9 +181,9 @@ struct CertificateOrderTests {
         }
     }
 
-    /// No log, backup or response of a node has the private key of a file.
+    /// Checks that the private key in a file appears in no log, backup or response of the node.
     private func expectSecret(_ path: String, on node: StellarCluster.Node) async throws {
-        // Some characters of it that no format escapes.
+        // Search for a part of the key that no output format escapes.
         let lines = try String(contentsOfFile: path, encoding: .utf8).split(separator: "\n").filter {
             !$0.hasPrefix("-")
         }
@@ -197,7 +198,7 @@ struct CertificateOrderTests {
         #expect(!texts.contains { $0.contains(part) }, "\(path)")
     }
 
-    /// The certificate that a node serves for a host, in PEM; nil for none.
+    /// The PEM certificate that a node serves for a host name, or nil if there is none.
     private func certificate(_ host: String, _ node: StellarCluster.Node) async throws -> String? {
         let text = try await node.request("https://\(host)/", "-m", "10", "-o", "/dev/null", "-w", "%{certs}")
         return text.contains("BEGIN CERTIFICATE") ? text : nil
@@ -217,84 +218,5 @@ struct CertificateOrderTests {
                 "endpoints": [\(endpoints.joined(separator: ","))]
             }]}
             """
-    }
-}
-
-/// pebble in the hub of a cluster, with a nameserver for the names that it checks.
-private struct Pebble {
-    /// The URL of its ACME directory.
-    let directory: String
-    /// Who signed its own certificate.
-    let roots: String
-    private let processes: [BackgroundProcess]
-    private let cluster: StellarCluster
-    private static let hub = "10.77.0.254"
-
-    /// - Parameters:
-    ///   - names: their addresses. All others have the hub's, where nobody listens.
-    ///   - validity: of its certificates, in seconds.
-    ///   - isLimited: it responds slowly, and refuses orders until ``endLimit()``.
-    init(
-        _ cluster: StellarCluster,
-        names: [String: String],
-        validity: Int = 90 * 86_400,
-        isLimited: Bool = false
-    ) async throws {
-        let (folder, hub) = (cluster.directory, Self.hub)
-        let authority = try await TestAuthority(directory: folder, name: "pebble-ca")
-        let own = try await authority.issue("pebble", names: ["IP:\(hub)"], for: .server)
-        let settings = """
-            {"pebble": {"listenAddress": "\(hub):14000", "managementListenAddress": "\(hub):15000",
-                "certificate": "\(own.certificate)", "privateKey": "\(own.key)",
-                "certificateValidityPeriod": \(validity), "httpPort": 80, "tlsPort": 443}}
-            """
-        try TemporaryDirectory.write(settings.utf8, to: "\(folder)/pebble.json")
-        func start(_ program: String, _ arguments: [String]) throws -> BackgroundProcess {
-            let command = ["--net=/run/netns/\(cluster.hub)", program] + arguments
-            // Without them it waits up to 15 seconds before a check, and refuses one request of twenty.
-            let environment = ["PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0"]
-            return try BackgroundProcess(
-                "nsenter",
-                command,
-                log: "\(folder)/\(program.split(separator: "/").last ?? "").log",
-                environment: environment
-            )
-        }
-        let none = ["-http01", "", "-https01", "", "-tlsalpn01", ""]
-        let answers = ["-dns01", "\(hub):8053", "-management", "\(hub):8055", "-defaultIPv4", hub, "-defaultIPv6", ""]
-        let limit = ["limit", "\(hub):14001", "https://\(hub):14000", own.certificate, own.key, "\(folder)/unlimited"]
-        let front = isLimited ? [try start(await WebApp.program(), limit)] : []
-        processes =
-            front + [
-                try start("pebble-challtestsrv", none + answers),
-                try start("pebble", ["-config", "\(folder)/pebble.json", "-dnsserver", "\(hub):8053"]),
-            ]
-        (directory, roots) = ("https://\(hub):\(isLimited ? 14001 : 14000)/dir", authority.certificate)
-        self.cluster = cluster
-        let ask = ["--net=/run/netns/\(cluster.hub)", "curl", "-sf", "--cacert", roots, directory]
-        try await eventually("pebble answers") { try await ChildProcess.run("nsenter", ask).status == 0 ? true : nil }
-        for (name, address) in names { try await point(name, to: address) }
-    }
-
-    func point(_ name: String, to address: String) async throws {
-        let record = #"{"host": "\#(name)", "addresses": ["\#(address)"]}"#
-        for verb in ["clear-a", "add-a"] {
-            let command = [
-                "--net=/run/netns/\(cluster.hub)", "curl", "-sf", "-d", record, "http://\(Self.hub):8055/\(verb)",
-            ]
-            try await ChildProcess.check("nsenter", command)
-        }
-    }
-
-    func endLimit() throws { try TemporaryDirectory.write([], to: "\(cluster.directory)/unlimited") }
-
-    /// How many certificates it has issued.
-    func issued() -> Int {
-        let text = (try? String(contentsOfFile: "\(cluster.directory)/pebble.log", encoding: .utf8)) ?? ""
-        return text.split(separator: "\n").count { $0.contains("Issued certificate serial") }
-    }
-
-    func stop() {
-        for process in processes { process.kill() }
     }
 }

@@ -1,13 +1,13 @@
 import StellarTestKit
 import Testing
 
-/// What people's programs find: the resolvers of two C libraries, tools for names, and a browser.
+/// Tests with real clients: the glibc and musl resolvers, DNS tools, and a browser.
 @Suite(
     .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .chromium, .musl),
     .timeLimit(.minutes(10))
 )
 struct ClientProgramTests {
-    @Test func allProgramsFindTheSame() async throws {
+    @Test func resolversAndBrowserReachServices() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let tools = ["dig", "drill", "getent"].map { "/usr/bin/\($0)" }
             let programs = try await StandInImages.programs(tools) + [try await Self.muslProgram(in: cluster.directory)]
@@ -19,7 +19,7 @@ struct ClientProgramTests {
             let page = try await second.address(of: "shop.page.0")
             let service = try #require(try await first.lookUp("shop.page.stellar").first)
 
-            // From another node, by the short name.
+            // Resolve the short name from another node.
             for (command, address) in [
                 ("musl-lookup page", service), ("getent hosts page", service), ("nslookup page", service),
                 ("dig +short page", service), ("drill page | grep '^page\\.'", service),
@@ -42,7 +42,7 @@ struct ClientProgramTests {
                 )
             }
 
-            // A browser that trusts the authority of one node trusts all.
+            // A browser that trusts one node's CA trusts every node.
             let home = "\(cluster.directory)/home"
             let database = "sql:\(home)/.pki/nssdb"
             try await eventually("\(first.name) serves the page") {
@@ -71,7 +71,7 @@ struct ClientProgramTests {
         }
     }
 
-    /// A program that prints the addresses of a name.
+    /// Builds a musl program that prints the IP addresses of a DNS name.
     private static func muslProgram(in directory: String) async throws -> ImageBuilder.Entry {
         let source = """
             #include <arpa/inet.h>

@@ -1,10 +1,10 @@
 import StellarTestKit
 import Testing
 
-/// Nodes behind a NAT, under changing names, and with TLS; containers beside their ports.
+/// Nodes behind NAT, peers whose DNS names change, mutual TLS, and container access to the daemon's ports.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ClusterNetworkTests {
-    @Test func aNodeBehindANATIsReachedAtItsAdvertisedAddress() async throws {
+    @Test func nodeBehindNATIsReachableAtAdvertisedAddress() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, inner) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             // The hub becomes its router: 192.168.7.1 inside, 10.77.0.200 outside.
@@ -35,7 +35,7 @@ struct ClusterNetworkTests {
                 "--advertise-addr", "10.77.0.200", "--advertise-port", "17946", "--peer", first.address,
             ]
             for node in [first, second] { try await node.start() }
-            // Its network is not one that a node is connected to.
+            // No node is directly connected to the inner network, so joining needs a token.
             let token = try await first.sctl("cluster", "token", "create")
             inner.flags += ["--join", String(token.dropLast())]
             try await inner.start()
@@ -47,10 +47,10 @@ struct ClusterNetworkTests {
         }
     }
 
-    @Test func aPeerNameIsResolvedAtEachAttempt() async throws {
+    @Test func peerNameIsResolvedOnEveryAttempt() async throws {
         try await StellarCluster.with(2) { cluster in
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
-            // Gossip resolves the name, too; a node that is not admitted yet has none.
+            // Use `--insecure` so that gossip resolves the name too. A node does not gossip before it is admitted.
             first.flags = ["--insecure"]
             try await first.start()
             try second.useOwnHosts("127.0.0.1 localhost\n10.77.0.99 seed.test\n")
@@ -76,7 +76,7 @@ struct ClusterNetworkTests {
                 try await node.start()
             }
             try await cluster.seeEachOther()
-            // A node without TLS gossips with the others, and cannot be called: it is unreachable, with the reason.
+            // A node without TLS can gossip but cannot be called. It is listed as unreachable, with the reason.
             let plain = cluster.nodes[2]
             await plain.stop()
             plain.flags = ["--peer", cluster.nodes[0].address]
@@ -86,12 +86,12 @@ struct ClusterNetworkTests {
         }
     }
 
-    /// A program that reaches the API or the gossip can run anything on any node.
+    /// A container that could reach the API or the gossip port could run anything on any node.
     @Test(arguments: [[], ["--insecure"], ["--overlay", "vxlan"], ["--insecure", "--overlay", "vxlan"]])
     func containersCannotReachTheDaemons(flags: [String]) async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
-            // At all their addresses, of which the gateway's is one.
+            // Listen on all addresses, including the gateway's.
             try await cluster.form(flags + ["--agent-addr", "0.0.0.0"])
             try await cluster.haveRoutes()
             try await cluster.nodes[0].create("probe", image, replicas: 1)
@@ -100,9 +100,9 @@ struct ClusterNetworkTests {
             let bridge = try await other.inside("ip", "-4", "-brief", "address", "show", "stellar0").output
             let gateway = try #require(bridge.split(separator: " ").dropFirst(2).first?.prefix { $0 != "/" })
             let ports = [own, other].flatMap { ["\($0.address) 9000", "\($0.address) 7946"] } + ["\(gateway) 9000"]
-            /// Which of the ports the container can connect to.
+            /// The ports that the container can connect to.
             func reached() async throws -> [String] {
-                // busybox: 1 is a refused connection.
+                // busybox nc exits with 1 if the connection is refused.
                 let ask = "timeout 2 nc $port < /dev/null > /dev/null 2>&1; [ $? = 1 ] || echo $port"
                 let script = "for port in \"$@\"; do \(ask); done; echo end"
                 let result = try await own.exec(
@@ -112,21 +112,21 @@ struct ClusterNetworkTests {
                 #expect(result.output.hasSuffix("end\n"), "\(result)")
                 return result.output.split(separator: "\n").dropLast().map(String.init)
             }
-            // It reaches all else: the registry.
+            // The container can still reach other servers, such as the registry.
             try await eventually("the daemons are out of reach") {
                 try await reached() == ["10.77.0.254 5000"] ? true : nil
             }
             if flags.contains("vxlan") {
-                // No app gets the packets of the overlay.
+                // An app cannot publish the overlay's port.
                 let thief = shellApp("thief", image, "sleep 600", #", "ports": ["4789:4789/udp"]"#)
                 let refused = try await own.run("apps", "create", "-f", own.file("thief.json", thief))
-                #expect(refused.errors.contains("taken by stellar"), "\(refused)")
+                #expect(refused.errors.contains("in use by stellar"), "\(refused)")
             }
-            // Nor does it have a socket of the host: not that of the daemon, of Caddy or of containerd.
+            // The container has no access to the host's Unix sockets: the daemon's, Caddy's or containerd's.
             let find =
                 "find / -path /proc -prune -o -path /sys -prune -o -type s -print; tail -n +2 /proc/net/unix; echo end"
             #expect(try await own.exec("probe.main.0", "sh", "-c", find).output == "end\n")
-            /// Whether a node has logged a datagram of the container, which is no gossip.
+            /// Whether the node logs an invalid gossip packet after the container sends it a datagram.
             func getsDatagram(_ node: StellarCluster.Node) async throws -> Bool {
                 _ = try await own.exec("probe.main.0", "timeout", "1", "tftp", "-g", "-r", "x", node.address, "7946")
                 return node.logs("dropped")
@@ -147,7 +147,7 @@ struct ClusterNetworkTests {
             // The gateway's address is in the containers' subnet, and any user of the host can call from there.
             let call = "exec 3< $0; exec setpriv --reuid=65534 /proc/self/fd/3 --addr \(gateway):9000 cluster nodes"
             let user = try await other.inside("sh", "-c", call, BuiltProduct.path("sctl"))
-            #expect(user.errors.contains("only clients that it knows"), "\(user)")
+            #expect(user.errors.contains("not logged in to this cluster"), "\(user)")
         }
     }
 }

@@ -1,14 +1,14 @@
 import StellarTestKit
 import Testing
 
-/// A daemon that cannot bind its ports ends before it has made anything.
+/// A daemon that cannot bind its ports exits before it creates anything.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(10)))
 struct ClusterPortTests {
     @Test(arguments: [
         (["--agent-port", "9002"], "ClusterAddress: ", "10.77.0.1:7946", "--bind-port"),
         (["--bind-port", "7947"], "GRPCAddress: ", "10.77.0.1:9000", "--agent-port"),
     ])
-    func aTakenPortIsNamedAndNothingIsMade(
+    func startupFailsOnPortConflictWithoutSideEffects(
         _ flags: [String],
         _ member: String,
         _ address: String,

@@ -27,11 +27,11 @@ struct ClusterStatusTests {
         return try JSONDecoder().decode([Row].self, from: Data(text.utf8))
     }
 
-    @Test func statusShowsConvergenceAndAWaitNamesDeadNodes() async throws {
+    @Test func statusShowsConvergenceAndWaitReportsDeadNodes() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let nodes = cluster.nodes
-            // Returns when all nodes have the write on their disks: no poll is needed after it.
+            // The command returns after all nodes have persisted the write, so no polling is needed.
             try await nodes[0].sctl(
                 "nameserver",
                 "create",
@@ -62,7 +62,7 @@ struct ClusterStatusTests {
             #expect(table.split(separator: "\n").first?.hasPrefix("NAME") ?? false, "\(table)")
             #expect(table.split(separator: "\n").count { $0.contains(" converged ") } == 3, "\(table)")
 
-            // The command names a dead node, and neither fails nor waits for it.
+            // The command reports a dead node, but does not fail or wait for it.
             nodes[2].kill()
             try await nodes[0].sees([(nodes[2], "dead")])
             let write = try await nodes[0].run(

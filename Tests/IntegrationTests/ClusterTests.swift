@@ -3,12 +3,13 @@ import Glibc
 import StellarTestKit
 import Testing
 
-/// Clusters of built daemons, each in a network namespace of its own.
+/// Clusters of real daemons, each in its own network namespace.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(20)))
 struct ClusterTests {
-    /// Two tests that take long, at the same time. `Tests/SimulationTests/MembershipTests` has splits of up to half an hour and
-    /// stopped processes in virtual time; here the times are short, except in `make soak`.
-    @Test func aSplitHealsByItselfAndAResumedNodeReportsNoFailures() async throws {
+    /// Runs two slow scenarios concurrently. Durations are short except in `make soak`.
+    /// `Tests/SimulationTests/MembershipTests` covers stopped processes and partitions of up to half an hour in virtual
+    /// time.
+    @Test func partitionHealsAndResumedNodeReportsNoFailures() async throws {
         try await withThrowingTaskGroup { group in
             group.addTask { try await split(for: .seconds(Soak.either(20, long: 300))) }
             group.addTask { try await suspend(for: .seconds(Soak.either(5, long: 60))) }
@@ -31,7 +32,7 @@ struct ClusterTests {
             #expect(health.errors.contains(cut.name) && health.errors.contains("dead"), "\(health)")
             repeat {
                 try await clock.sleep(for: duration / 10)
-                // No node is removed from the lists, however long the split lasts.
+                // Dead nodes stay listed, however long the partition lasts.
                 let seen = try await first.listed()
                 #expect(seen.map(\.node.id) == cluster.nodes.map(\.name) && seen.last?.node.status == "dead")
                 #expect(try await cut.listed().map(\.node.status) == ["dead", "dead", "alive"])
@@ -41,9 +42,9 @@ struct ClusterTests {
         }
     }
 
-    /// SIGSTOP is for a process what a suspend of the machine is.
+    /// Simulates a suspended machine with SIGSTOP.
     ///
-    /// - Parameter duration: from the moment on at which the others report the node as dead.
+    /// - Parameter duration: How long the node stays suspended after the others have declared it dead.
     private func suspend(for duration: Duration) async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
@@ -55,13 +56,13 @@ struct ClusterTests {
             sleeper.daemon?.signal(SIGCONT)
             try await cluster.seeEachOther()
             let lines = String(decoding: sleeper.logged().utf8.dropFirst(before), as: UTF8.self).split(separator: "\n")
-            // It reports no other node as dead, and logs how long it slept.
+            // The resumed node declares no other node dead, and logs how long it was suspended.
             #expect(!lines.contains { $0.contains(" warning ") && $0.contains("dead") }, "\(lines)")
             #expect(lines.contains { $0.contains(" notice ") && $0.contains(" seconds=") }, "\(lines)")
         }
     }
 
-    @Test func aCrashIsDetectedAndTheNodeReturnsWithANewAddress() async throws {
+    @Test func crashedNodeIsDetectedAndRejoinsWithNewAddress() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -80,7 +81,7 @@ struct ClusterTests {
             #expect(try await first.sctl("cluster", "info").contains("Status:\tdead"))
             #expect(first.logs(" warning ", "dead", "stellar.node=\(third.name)"))
 
-            // Without a --peer: it remembers the others.
+            // No --peer is needed, because the node has stored its peers.
             try await third.move(to: "10.77.0.33")
             third.flags = []
             try await third.start()
@@ -92,7 +93,7 @@ struct ClusterTests {
             try await first.sees([(second, "left"), (third, "alive")])
             try await eventually("health does not report a node that left", every: .milliseconds(200)) {
                 let health = try await first.run("cluster", "health")
-                // It reports that the live nodes have no containerd.
+                // The health check reports that the live nodes have no containerd.
                 #expect(health.status == 5 && health.errors.contains("\(first.name): "))
                 return health.errors.contains(second.name) ? nil : true
             }
@@ -101,7 +102,7 @@ struct ClusterTests {
         }
     }
 
-    @Test func aNodeLeavesAndIsForgotten() async throws {
+    @Test func nodeLeavesAndIsForgotten() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -117,7 +118,7 @@ struct ClusterTests {
             let alone = try await third.listed()
             #expect(alone.map(\.node.status) == ["left"])
             #expect(try await third.run("version").status == 0)
-            // It joins again when it starts again.
+            // The node rejoins after a restart.
             #expect(await third.stop() == 0)
             try await third.start()
             try await cluster.seeEachOther()
@@ -131,7 +132,7 @@ struct ClusterTests {
         }
     }
 
-    @Test func roundTripsAreAMatrix() async throws {
+    @Test func roundTripTimesAreShownAsMatrix() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let names = cluster.nodes.map(\.name)
@@ -148,12 +149,12 @@ struct ClusterTests {
         }
     }
 
-    @Test func aDuplicateNodeNameIsReported() async throws {
+    @Test func duplicateNodeNameIsReported() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             third.flags = ["--node-name", second.name]
             for node in cluster.nodes {
-                // A secured cluster admits no second node with the name.
+                // Use --insecure, because a secured cluster would not admit the duplicate.
                 node.flags.append("--insecure")
                 if node !== first { node.flags += ["--peer", first.address] }
                 try await node.start()

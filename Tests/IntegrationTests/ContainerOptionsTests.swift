@@ -19,7 +19,7 @@ struct ContainerOptionsTests {
             """
     }
 
-    @Test func theOptionsTakeEffectAndOutliveTheDaemon() async throws {
+    @Test func optionsApplyAndSurviveDaemonRestart() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let first = cluster.nodes[0]

@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-/// What `api`, `isolated` and `userns` allow containers, and what none may do to its neighbours.
+/// Tests the `api`, `isolated` and `userns` options, and that containers cannot attack their neighbours.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ContainerSecurityTests {
     private func create(_ app: String, _ fields: String, at node: StellarCluster.Node, _ image: String) async throws {
@@ -20,7 +20,7 @@ struct ContainerSecurityTests {
         return try #require(rows.first { $0[0] == id })[1]
     }
 
-    @Test func otherAppsReachOnlyThePortsOfAnIsolatedService() async throws {
+    @Test func otherAppsReachOnlyDeclaredPortsOfIsolatedService() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let (image, first) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
             try await cluster.form()
@@ -28,7 +28,7 @@ struct ContainerSecurityTests {
             let endpoint = #", "endpoints": [{"service": "web", "protocol": "tcp", "port": 80}]"#
             try await create("safe", #", "isolated": true, "replicas": 2"# + endpoint, at: first, image)
             try await create("other", #", "replicas": 2"#, at: first, image)
-            // After a start, the daemon goes on with the rules of its containers.
+            // A restarted daemon keeps the firewall rules of its containers.
             await first.stop()
             try await first.start()
             try await first.sctl("apps", "scale", "safe", "4")
@@ -40,7 +40,8 @@ struct ContainerSecurityTests {
                 let ask =
                     "printf 'GET /passwd HTTP/1.0\\r\\n\\r\\n' | timeout 3 nc \(target) $port | grep -q ^root: && echo $port"
                 #expect(try await node.exec(id, "sh", "-c", "for port in 80 8080; do \(ask); done").output == "80\n")
-                // Without raw packets and other addresses, it cannot answer for a neighbour or the nameserver.
+                // The container cannot send raw packets or add addresses, so it cannot spoof a neighbour or the
+                // nameserver.
                 for attack in ["arping -c 1 -U -I eth0 \(target)", "ip address add \(target)/32 dev eth0"] {
                     // The shell checks the message, because ctr can lose the output of a command that exits at once.
                     let script = #"text=$(\#(attack) 2>&1) && exit 9; echo "$text"; echo "$text" | grep -q permi"#
@@ -53,11 +54,11 @@ struct ContainerSecurityTests {
     }
 
     @Test(arguments: [[], ["--insecure"]])
-    func aServiceUsesTheAPIWithItsRole(flags: [String]) async throws {
+    func serviceCallsAPIWithItsRole(flags: [String]) async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
             try await cluster.form(flags)
-            /// With the socket as the container sees it.
+            /// Runs `sctl` against the socket that is mounted in the container.
             func sctl(_ arguments: String...) async throws -> ChildProcess.Result {
                 let socket = "unix:///proc/\(try await pid("tool.main.0", on: node))/root/run/stellar/stellar.sock"
                 return try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", socket] + arguments)
@@ -84,11 +85,11 @@ struct ContainerSecurityTests {
         }
     }
 
-    @Test func rootOfAUserNamespaceIsNobodyOnTheNode() async throws {
+    @Test func userNamespaceRootIsUnprivilegedOnHost() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
             try await cluster.form()
-            // The folders of tests are for root alone, unlike those of a host's containerd.
+            // Test directories are accessible only to root, unlike containerd's directories on a real host.
             try await ChildProcess.check("chmod", ["a+x", cluster.directory])
             let volume = #", "volumes": [{"name": "data", "destination": "/data"}]"#
             for (round, mode) in ["host", "auto", "host"].enumerated() {
@@ -110,8 +111,9 @@ struct ContainerSecurityTests {
         }
     }
 
-    /// An app file may have some such strings, such as arguments. None may act on a terminal or add a line to a file.
-    @Test func noStringOfAnAppFileBreaksOut() async throws {
+    /// Some fields, such as arguments, may contain control characters. These must not reach a terminal or add a line to
+    /// a file.
+    @Test func appFileStringsCannotInjectControlCharacters() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
             try await cluster.form()

@@ -1,21 +1,23 @@
 import StellarTestKit
 import Testing
 
-/// `kill -9` of the daemon at random instants of create and delete: the next start finishes or undoes the command, and nothing
-/// is left behind.
+/// Kills the daemon at random points during create and delete. The next start must finish or undo the command, and
+/// leave nothing behind.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(60)))
 struct CrashTests {
-    /// Half of the kills are during a create, half during a delete. `ReconcilerFaultTests` ends the daemon at each single step.
+    /// Half of the kills hit a create, and half a delete. `ReconcilerFaultTests` covers a crash at every individual
+    /// step.
     private static let kills = Soak.either(20, long: 50)
-    /// Longer than a create or a delete takes, so that the instants cover the whole command. In milliseconds.
+    /// The range of delays before a kill, in milliseconds. It is longer than a create or delete, so it covers the whole
+    /// command.
     private static let window = 0..<600
 
-    @Test func killsAtRandomInstantsLeaveNothing() async throws {
+    @Test func randomDaemonKillsLeakNoResources() async throws {
         var random = SplitMix64(seed: Soak.seed("kill instants"))
         try await StellarHost.with { host in
             let image = try await host.push("crash/busybox", .busybox())
             let app = try host.file("app.json", Self.app(image))
-            // Once without a kill: the first create makes the image, which stays.
+            // Run once without a kill, because the first create pulls the image, which stays on the host.
             try await host.sctl("apps", "create", "-f", app)
             try await host.sctl("apps", "delete", "crash")
             let before = try await host.leftovers()
@@ -33,7 +35,7 @@ struct CrashTests {
                 host.kill()
                 sctl.kill()
                 try await host.start()
-                // The app may exist or not; a delete that was not accepted is repeated.
+                // The app may or may not exist. Repeat the delete in case it was not accepted.
                 _ = try await host.run("apps", "delete", "crash")
                 try await nothingIsLeft(of: before, on: host, "round \(round), killed after \(instant)")
             }

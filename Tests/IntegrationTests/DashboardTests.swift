@@ -38,7 +38,7 @@ struct DashboardTests {
         """
     }
 
-    @Test func anOperatorWatchesAndRunsTheCluster() async throws {
+    @Test func operatorMonitorsAndManagesCluster() async throws {
         try await StellarCluster.with(4, containerd: .shared) { cluster in
             let (nodes, laptop) = (Array(cluster.nodes.prefix(3)), cluster.nodes[3])
             _ = try await cluster.push("library/busybox", .busybox())
@@ -281,7 +281,7 @@ struct DashboardTests {
         // The page is on the smaller side, which cannot know whether the others are down.
         try await cluster.split([[nodes[0], nodes[3]], [nodes[1], nodes[2]]])
         try await browser.run("location.hash = '#/'")
-        try await browser.waitFor("node-0 reaches only 1 of 3 nodes", "node-1 Unknown", "node-2 Unknown")
+        try await browser.waitFor("node-0 can reach only 1 of 3 nodes", "node-1 Unknown", "node-2 Unknown")
         try await browser.checkAccessibility()
         try await cluster.heal()
         try await browser.run("location.hash = '#/nodes'")

@@ -2,10 +2,10 @@ import Glibc
 import StellarTestKit
 import Testing
 
-/// The daemon's database: on a full disk, damaged, or of another version.
+/// Tests the daemon with a full disk, a corrupt database, and a database from another version.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(30)))
 struct DataDirectoryTests {
-    @Test func aFullDiskIsReportedAndNothingIsLost() async throws {
+    @Test func fullDiskIsReportedWithoutDataLoss() async throws {
         try await StellarHost.with(start: false) { host in
             try await MemoryDisk.with(at: "\(host.directory)/disk", kibibytes: 4096) { disk in
                 let image = try await host.push("busybox", .busybox())
@@ -27,7 +27,7 @@ struct DataDirectoryTests {
 
                 // A restart on the full disk loses nothing that was accepted before.
                 await host.stop()
-                // Also the space that the daemon freed when it stopped.
+                // Also fill the space that the daemon freed when it stopped.
                 try disk.fill()
                 let refusal = try await host.refusal(host.flags)
                 #expect(refusal.status == 1)
@@ -46,8 +46,8 @@ struct DataDirectoryTests {
         }
     }
 
-    /// Its apps would be none of this node's, and their containers would end.
-    @Test func aDirectoryOfAnotherNodeIsRefused() async throws {
+    /// Otherwise the daemon would consider none of the apps its own, and would stop their containers.
+    @Test func anotherNodesDataDirectoryIsRejected() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("stays", image, "sleep 1000")))
@@ -61,7 +61,7 @@ struct DataDirectoryTests {
         }
     }
 
-    @Test func aDamagedFileIsNamedAndNotChanged() async throws {
+    @Test func corruptDatabaseIsReportedAndLeftUnchanged() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("back", image, "sleep 1000")))
@@ -95,7 +95,7 @@ struct DataDirectoryTests {
         }
     }
 
-    @Test func aDatabaseOfAnEarlierVersionIsRefusedAndNothingChanges() async throws {
+    @Test func olderDatabaseIsRejectedAndLeftUnchanged() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let app = """
@@ -128,7 +128,7 @@ struct DataDirectoryTests {
 
             let refusal = try await host.refusal([])
             #expect(refusal.status == 78)
-            for part in [path, "earlier version", "Docs/Operations.md"] {
+            for part in [path, "earlier version", "Docs/Guides/Upgrading.md"] {
                 #expect(refusal.message.contains(part), "\(refusal.message)")
             }
             #expect(try await files() == before)
@@ -141,13 +141,13 @@ struct DataDirectoryTests {
         }
     }
 
-    @Test func aFileOfALaterVersionIsRefused() async throws {
+    @Test func newerDatabaseIsRejected() async throws {
         try await StellarHost.with { host in
-            // A daemon that is only just ready stops in order, too: no log is left beside the file.
+            // Even a daemon that has just become ready shuts down cleanly, and leaves no write-ahead log.
             try #require(await host.stop() == 0)
             let path = "\(host.dataDirectory)/stellar.db"
             var bytes = try StellarHost.bytes(of: path)
-            // PRAGMA user_version: four bytes at 60, the first the highest (sqlite.org/fileformat2.html, 1.3).
+            // PRAGMA user_version: four big-endian bytes at offset 60 (sqlite.org/fileformat2.html, 1.3).
             bytes[63] = 99
             try TemporaryDirectory.write(bytes, to: path)
             let refusal = try await host.refusal([])

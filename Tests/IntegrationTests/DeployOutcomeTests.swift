@@ -4,7 +4,7 @@ import Testing
 /// Checks a deploy's output and exit status, with real containers and a real proxy.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy), .timeLimit(.minutes(10)))
 struct DeployOutcomeTests {
-    @Test func aDeployPrintsItsURLOrExplainsItsFailure() async throws {
+    @Test func deployPrintsURLOrExplainsFailure() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let first = cluster.nodes[0]
@@ -48,7 +48,7 @@ struct DeployOutcomeTests {
                 "mkdir -p /tmp/cgi-bin; printf '#!/bin/sh\\\\necho Status: 500 Error; echo' > /tmp/cgi-bin/index.cgi; "
                     + "chmod +x /tmp/cgi-bin/index.cgi; exec httpd -f -p 8080 -h /tmp"
             )
-            #expect(broken.status == 9 && broken.errors.contains("answers with status 500"), "\(broken)")
+            #expect(broken.status == 9 && broken.errors.contains("responded with status 500"), "\(broken)")
 
             let log = try await first.sctl("logs", "web.main.0")
             #expect(log.hasPrefix("version one\n101\n") && log.contains("no newline"), "\(log)")

@@ -4,14 +4,14 @@ import StellarRPC
 import StellarTestKit
 import Testing
 
-/// The role deploy tries to get at a privileged app, its containers and its volumes.
+/// Checks that the `deploy` role cannot access a privileged app, its containers or its volumes.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct DeployRoleTests {
     /// The exit code of sctl for a refused call.
     private static let refused: Int32 = 8
     private static let volume = #", "volumes": [{"name": "data", "destination": "/data"}]"#
 
-    /// Runs sctl against one node with a login of the role deploy.
+    /// Runs sctl against one node with a login that has the `deploy` role.
     private struct Deployer {
         var node: StellarCluster.Node
         var login: String
@@ -36,7 +36,7 @@ struct DeployRoleTests {
             let result = try await node.inside(
                 ["nghttp", "-vny", "-t", "30", "-d", body, "--cert", login, "--key", login]
                     + ["-H", "content-type: application/grpc", "-H", "te: trailers"]
-                    // Only a node may speak for someone else.
+                    // Only a node may make requests on behalf of another caller.
                     + ["-H", "stellar-requester: stellar://relayed/admin/alice", "https://\(node.address):9000\(path)"]
             )
             let line = result.output.split(separator: "\n").first { $0.contains("grpc-status:") }
@@ -44,8 +44,8 @@ struct DeployRoleTests {
         }
     }
 
-    /// With a plain hash, anyone could compute it for guesses of a password in the environment.
-    @Test func noHashOfASpecCanBeComputedOutsideTheCluster() async throws {
+    /// An unkeyed hash would let anyone test guesses of a password in the environment.
+    @Test func specHashCannotBeComputedOutsideCluster() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             var ids: Set<Substring> = []
@@ -62,7 +62,7 @@ struct DeployRoleTests {
         }
     }
 
-    @Test func noMethodAndNoFormOfNameGetsAtAPrivilegedApp() async throws {
+    @Test func deployRoleCannotAccessPrivilegedApp() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (front, home) = (cluster.nodes[0], cluster.nodes[1])
@@ -80,7 +80,7 @@ struct DeployRoleTests {
             let deployer = try await Deployer(at: front)
             let limited = try await Deployer(at: front, "--apps", "shop")
 
-            // Each method of the role, so that a new one is covered too. These few may act on a privileged app.
+            // Try every method of the role, so that new ones are covered too. Only these may act on a privileged app.
             let harmless = ["Restart", "RestartStream", "ScaleStream", "StopStream", "StartStream", "Plan"]
             let methods = try ExtremeRequests().methods.map(\.method).filter {
                 MethodAccess.needed(for: $0) == .role(.deploy)
@@ -114,7 +114,7 @@ struct DeployRoleTests {
             for attack in attacks { #expect(try await deployer.run(attack).status == Self.refused, "\(attack)") }
             #expect(try await front.sctl("exec", "agent", "--", "cat", "/data/key") == "secret\n")
 
-            // The volume outlives the app, and so does its mark.
+            // The volume is still marked as privileged after the app is deleted.
             try await front.sctl("apps", "delete", "agent")
             let backup = ["volumes", "backup", "agent.data"]
             let changes = [
@@ -123,7 +123,7 @@ struct DeployRoleTests {
             for attack in [["apps", "create", "-f", plain], backup] + changes.map({ ["volumes"] + $0 }) {
                 #expect(try await deployer.run(attack).status == Self.refused, "\(attack)")
             }
-            // An admin hands it over by deploying the service without privileges.
+            // An admin clears the mark by deploying the service without privileges.
             try await front.sctl("apps", "create", "-f", plain)
             try await eventually("deploy may use the app") {
                 try await deployer.run(["apps", "create", "-f", plain]).status == 0 ? true : nil

@@ -30,7 +30,7 @@ struct DeployedFilesTests {
         """
     }
 
-    @Test func filesBelongToTheRevision() async throws {
+    @Test func filesAreVersionedWithApp() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let front = cluster.nodes[0]

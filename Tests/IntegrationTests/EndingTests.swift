@@ -3,7 +3,7 @@ import Glibc
 import StellarTestKit
 import Testing
 
-/// Programs that end unexpectedly: the errors, and the restarts.
+/// Error reports and restarts for processes that exit unexpectedly.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct EndingTests {
     private func app(_ name: String, _ image: String, _ arguments: [String], _ more: String = "") -> String {
@@ -16,7 +16,7 @@ struct EndingTests {
     }
 
     /// Two databases would otherwise have the same files open.
-    @Test func aRenamedServiceStartsWhenTheOldOneIsGone() async throws {
+    @Test func renamedServiceStartsAfterOldOneStops() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let folder = "\(host.directory)/shared"
@@ -40,7 +40,7 @@ struct EndingTests {
         }
     }
 
-    @Test func aCreateReportsAProgramThatExitsAtOnce() async throws {
+    @Test func createReportsProcessThatExitsImmediately() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let endings = [
@@ -58,7 +58,7 @@ struct EndingTests {
         }
     }
 
-    @Test(.requires(.redis)) func aCreateFailsIfRedisRejectsItsOptions() async throws {
+    @Test(.requires(.redis)) func createFailsIfRedisRejectsItsOptions() async throws {
         try await StellarHost.with { host in
             let root = #filePath.replacing("/Tests/IntegrationTests/EndingTests.swift", with: "")
             let image = "\(host.registry.host)/library/redis:bad"
@@ -67,19 +67,19 @@ struct EndingTests {
             let result = try await host.run("apps", "create", "-f", host.file("bad.json", bad))
             #expect(result.status != 0)
             #expect(result.errors.contains("no-such-option"), "\(result.errors)")
-            // With good options it succeeds.
+            // The create succeeds with valid options.
             try await host.sctl("apps", "create", "-f", host.file("good.json", app("good", image, ["redis-server"])))
         }
     }
 
-    @Test func onlyAnOutOfMemoryKillIsReportedAsOne() async throws {
+    @Test func onlyOOMKillsAreReportedAsOutOfMemory() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let never = #", "restart": {"condition": "never"}, "resources": {"memory": "32MiB"}"#
             let hungry = "head -c 200000000 /dev/zero | tail -n 1 > /dev/null; exit 9"
             let first = app("hungry", image, ["sh", "-c", hungry], never)
             let result = try await host.run("apps", "create", "-f", host.file("hungry.json", first))
-            // On a busy machine the program can need longer for its first 32 MiB than the start-up check lasts.
+            // On a busy machine, the startup check may finish before the process has allocated its first 32 MiB.
             if result.status != 0 { #expect(result.errors.contains("(out of memory: "), "\(result.errors)") }
             try await eventually("the out-of-memory kill is reported") { () -> Bool? in
                 let text = try await host.sctl("apps", "inspect", "hungry", "--format", "json")
@@ -94,20 +94,20 @@ struct EndingTests {
                 return text.contains("signal 9") ? text : nil
             }
             #expect(!list.contains("memory, ") && !list.contains("out of memory"), "\(list)")
-            // A replaced or restarted process is not reported as ended.
+            // A replaced or restarted process is not reported as having exited.
             let running = app("calm", image, ["sleep", "1000"])
             try await host.sctl("apps", "create", "-f", host.file("calm.json", running))
             let changed = app("calm", image, ["sleep", "2000"])
             try await host.sctl("apps", "create", "-f", host.file("calm2.json", changed))
             try await host.sctl("apps", "restart", "calm")
             try await host.sctl("apps", "delete", "calm")
-            let log = host.tailOfLog(lines: 100_000).split(separator: "\n").filter { $0.contains("process ended") }
+            let log = host.tailOfLog(lines: 100_000).split(separator: "\n").filter { $0.contains("process exited") }
             #expect(!log.contains { $0.contains("calm.main.0") }, "\(log)")
         }
     }
 
-    /// containerd's restart monitor, here with a hundredth of its interval, restarts containers with its label. Ours do not have
-    /// it: a container with a restart delay of an hour stays stopped.
+    /// containerd's restart monitor restarts containers that have its label. Ours must not have it, so a container with
+    /// a restart delay of an hour stays stopped. The test shortens the monitor's interval to 100 ms.
     @Test func containerdsRestartMonitorIgnoresOurContainers() async throws {
         let monitor = "[plugins.\"io.containerd.internal.v1.restart\"]\ninterval = \"100ms\""
         try await StellarHost.with(containerd: monitor) { host in
@@ -116,7 +116,7 @@ struct EndingTests {
             let text = app("loop", image, ["sh", "-c", "exit 4"], restart)
             _ = try await host.run("apps", "create", "-f", host.file("loop.json", text))
             #expect(try await host.containerd.ctr("tasks", "ls").contains("STOPPED"))
-            // By its tag: the app's own name for it has a digest.
+            // Pull by tag, because the app refers to the image by digest.
             try await host.sctl("images", "pull", image)
             let label = "containerd.io/restart.status=running"
             let control = ["containers", "create", "--label", label, image, "control", "sleep", "1000"]

@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// The app files of `Examples/` that were compose files, as they are, with images that behave like theirs.
+/// Deploys the app files in `Examples/` that were converted from compose files, using stand-in images.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .redis, .caddy), .timeLimit(.minutes(15)))
 struct ExampleAppTests {
     @Test func immichKeepsAPhoto() async throws {
@@ -23,7 +23,7 @@ struct ExampleAppTests {
                 _ = try await second.request("\(url)/upload?tom", "--data-binary", "@\(photo)")
                 return try await second.request("\(url)/photo?tom") == "cat: meow" ? true : nil
             }
-            // Published by each node, and kept when the app is deleted and created again.
+            // The port is published on every node, and the photo survives deleting and recreating the app.
             try await second.sctl("apps", "delete", "immich")
             try await second.sctl("apps", "create", "-f", file)
             try await eventually("the photo is still there") {
@@ -44,7 +44,7 @@ struct ExampleAppTests {
             ]
             let redis = ["docker.io/library/redis:7-alpine": try await cluster.pushRedis()]
             let file = try await example("mastodon", on: first, of: cluster, images, redis)
-            // As Docs/AppFile.md says: the image's user writes there.
+            // The image's user needs write access to the directory (see Docs/Reference/AppFile.md).
             let media = "\(first.directory)/srv/mastodon/system"
             try await ChildProcess.check("install", ["-d", "-o", "991", "-g", "991", media])
             try await second.sctl("apps", "create", "-f", file)
@@ -67,7 +67,7 @@ struct ExampleAppTests {
         return (cluster.nodes[0], cluster.nodes[1])
     }
 
-    /// The example with images of the test's registry, data in the node's folder, and hosts that no public authority knows.
+    /// Adapts an example to use the test registry, the node's directory for data, and private host names.
     private func example(
         _ name: String,
         on node: StellarCluster.Node,

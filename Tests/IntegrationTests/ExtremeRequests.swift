@@ -2,18 +2,19 @@ import StellarAPI
 import StellarRPC
 import SwiftProtobuf
 
-/// Requests of all methods with unusual content, made from the API's descriptors: new methods and fields are in by themselves.
+/// Generates unusual requests for every API method from the protobuf descriptors, so new methods and fields are covered
+/// automatically.
 struct ExtremeRequests {
     struct Method {
         var method: RPCMethod
-        /// The full name of the request's message.
+        /// The full name of the request message type.
         var request: String
     }
 
     private(set) var methods: [Method] = []
     private var messages: [String: Google_Protobuf_DescriptorProto] = [:]
 
-    /// Messages in messages that have a field at an extreme value.
+    /// The maximum nesting depth of a field with an extreme value.
     private static let depth = 5
 
     init() throws {
@@ -64,7 +65,8 @@ struct ExtremeRequests {
         return found.map { rest + $0 }
     }
 
-    /// The names that a request needs to get as far as its numbers. Nothing listens at the image's registry.
+    /// Encodes the string fields that a request needs before its numbers are examined. The image's registry does not
+    /// exist.
     private func texts(_ message: Google_Protobuf_DescriptorProto) -> [UInt8] {
         message.field.filter { $0.type == .string }.flatMap { field in
             let text = Array((field.name == "image" ? "127.0.0.1:1/x" : "x").utf8)
@@ -72,7 +74,7 @@ struct ExtremeRequests {
         }
     }
 
-    /// For each field of messages that can repeat: as many empty ones as there are in `count` bytes.
+    /// One request for each repeated message field, filled with as many empty messages as fit in `count` bytes.
     func floods(_ type: String, count: Int) -> [[UInt8]] {
         (messages[type]?.field ?? []).filter { $0.type == .message && $0.label == .repeated }.map { field in
             let one = Self.tag(Int(field.number), 2) + [0]
@@ -80,7 +82,7 @@ struct ExtremeRequests {
         }
     }
 
-    /// The greatest and the least number of 64 bits, of 32 bits, and -1.
+    /// The largest and smallest 64-bit and 32-bit integers, and -1.
     private static let values: [UInt64] = [
         UInt64(Int64.max), 1 << 63, UInt64(Int32.max), UInt64(bitPattern: Int64(Int32.min)), .max,
     ]

@@ -2,17 +2,17 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Keys, the cluster's name, and peers that cannot be joined, with built daemons.
+/// Tests gossip keys, the cluster name and failed joins with real daemons.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(20)))
 struct GossipKeyTests {
     private static let old = String(repeating: "0b", count: 16)
     private static let new = String(repeating: "1c", count: 32)
 
-    @Test func aKeyChangeCausesNoGapAndSurvivesARestart() async throws {
+    @Test func keyRotationCausesNoOutageAndSurvivesRestart() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form(["--gossip-key", Self.old])
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-            // Each step at another node.
+            // Run each step on a different node.
             let added = try await first.agreed("cluster", "keys", "add", Self.new)
             #expect(added.hasSuffix(" added on 3 nodes\n"))
             let fingerprint = String(added.prefix(16))
@@ -26,15 +26,15 @@ struct GossipKeyTests {
             #expect(list.count == 2, "\(list)")
             #expect(list[1].split(separator: " ") == [fingerprint[...], "AES-256", "3", "of", "3", "3", "of", "3"])
 
-            // A dead node does not get a change; the error names it.
+            // A dead node misses the change, and the error names that node.
             third.kill()
             try await first.sees([(third, "dead")])
             let partly = try await first.run("cluster", "keys", "add", String(repeating: "2d", count: 24))
             #expect(
-                partly.status == 5 && partly.errors.contains(third.name) && partly.errors.contains("dead"),
+                partly.status == 5 && partly.errors.contains(third.name) && partly.errors.contains("node is down"),
                 "\(partly)"
             )
-            // The flag has a removed key; the daemon uses its keyring, and logs a warning.
+            // The flag contains a removed key. The daemon uses its stored keyring instead, and logs a warning.
             try await third.start()
             try await cluster.seeEachOther()
             #expect(third.logs(" warning ", "--gossip-key", "gossip-keys.json"))
@@ -47,14 +47,14 @@ struct GossipKeyTests {
         }
     }
 
-    @Test func aNodeThatCannotJoinReportsTheReason() async throws {
+    @Test func failedJoinReportsReason() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, wrongKey, wrongName) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             first.flags = ["--gossip-key", Self.old, "--cluster-name", "east"]
             wrongKey.flags = ["--gossip-key", Self.new, "--cluster-name", "east", "--peer", first.address]
             wrongName.flags = ["--gossip-key", Self.old, "--cluster-name", "west", "--peer", first.address]
             wrongName.flags += ["--peer", "no-such-host.invalid", "--peer", "10.77.0.99:7946"]
-            // A secured cluster gives its nodes the key.
+            // Use --insecure, because a secured cluster would distribute the correct key.
             for node in cluster.nodes {
                 node.flags.append("--insecure")
                 try await node.start()
@@ -72,7 +72,7 @@ struct GossipKeyTests {
                 #expect(first.logs(" warning ", "stellar.peer=\(node.address):", reason), "\(first.tailOfLog())")
             }
 
-            // With the right key it joins.
+            // The node joins with the correct key.
             await wrongKey.stop()
             try FileManager.default.removeItem(atPath: "\(wrongKey.directory)/data/gossip-keys.json")
             wrongKey.flags = [
@@ -92,7 +92,7 @@ extension StellarCluster.Node {
         var last_error: String?
     }
 
-    /// Runs `sctl` until all nodes have done it: a busy node may miss the limit for its response.
+    /// Retries an `sctl` command until it succeeds on all nodes, because a busy node may time out.
     fileprivate func agreed(_ arguments: String...) async throws -> String {
         try await eventually(arguments.joined(separator: " "), every: .milliseconds(200)) {
             let result = try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", socket] + arguments)

@@ -2,10 +2,10 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Replicas that are checked: who gets requests, and what happens to those that do not work.
+/// Tests how health checks affect routing and restarts.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct HealthTests {
-    /// A replica of it is healthy while `/tmp/www/ok` exists.
+    /// An app whose replicas are healthy while `/tmp/www/ok` exists.
     private func app(_ image: String, _ check: String, _ more: String = "") -> String {
         """
         {"name": "shop", "services": [{
@@ -47,7 +47,7 @@ struct HealthTests {
                 try await health(second) == Array(repeating: "starting (GET /ok on port 8080: status 404)", count: 2)
                     ? true : nil
             }
-            // Its own name leads to it all the same.
+            // The replica's own DNS name still resolves.
             #expect(try await second.lookUp("tasks.shop.web.stellar").isEmpty)
             #expect(try await second.lookUp("shop.web.0.stellar").count == 1)
             #expect(try await first.sctl("apps", "list").contains("running, 2 starting"))
@@ -65,7 +65,7 @@ struct HealthTests {
                 try await first.lookUp("tasks.shop.web.stellar").count == 2 ? true : nil
             }
 
-            // A daemon that comes back has not forgotten.
+            // The health status survives a daemon restart.
             one.kill()
             try await one.start()
             try await eventually("it gets requests again") {
@@ -83,8 +83,8 @@ struct HealthTests {
         }
     }
 
-    /// The image's own check counts, unless the file says otherwise.
-    @Test func imagesAndPoliciesDecide() async throws {
+    /// The image's health check applies unless the app file overrides it.
+    @Test func imageHealthCheckAndRestartPolicyApply() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             var builder = try await ImageBuilder.busybox()
             builder.healthCheck = ["CMD-SHELL", "echo it is missing; test -e /tmp/www/ok"]
@@ -102,7 +102,7 @@ struct HealthTests {
             }
             #expect(try await node.run("apps", "create", "-f", try file(#""labels": []"#)).status == 9)
             try await eventually("the image's check runs") {
-                try await health(node).first?.contains("(/bin/sh ended with status 1: it is missing") == true
+                try await health(node).first?.contains("(/bin/sh exited with status 1: it is missing") == true
                     ? true : nil
             }
             try await set(node, "shop.web.0", "touch")
@@ -111,14 +111,14 @@ struct HealthTests {
 
             let command = #""health_check": {"command": ["false"], "interval": "100ms", "retries": 2}"#
             #expect(try await node.run("apps", "create", "-f", try file(command)).status == 9)
-            let reason = "unhealthy (false ended with status 1; it is not restarted: the restart policy is never)"
+            let reason = "unhealthy (false exited with status 1; it will not be restarted: the restart policy is never)"
             try await eventually("the policy leaves it") { try await health(node).first == reason ? true : nil }
             #expect(try await node.run("cluster", "health").errors.contains("shop.web.0 is unhealthy"))
             #expect(
-                try await node.sctl("why", "shop.web.0").contains("shop.web.0 is unhealthy, so it gets no requests")
+                try await node.sctl("why", "shop.web.0").contains("shop.web.0 is unhealthy, so it receives no requests")
             )
 
-            // Turning the check off needs no new process.
+            // Disabling the check does not restart the process.
             let before = try await tasks(node)
             try await node.sctl("apps", "create", "-f", try file(#""health_check": {"type": "none"}"#))
             #expect(try await health(node).isEmpty)
@@ -127,7 +127,7 @@ struct HealthTests {
         }
     }
 
-    /// What runs, with its pids. containerd lists it in any order.
+    /// The running tasks with their PIDs. This is a set because containerd's order varies.
     private func tasks(_ node: StellarCluster.Node) async throws -> Set<Substring> {
         Set(try await node.ctr("tasks", "ls").split(separator: "\n"))
     }

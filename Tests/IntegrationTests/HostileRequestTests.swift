@@ -5,7 +5,7 @@ import StellarRPC
 import StellarTestKit
 import Testing
 
-/// No request ends the daemon, or costs it memory out of proportion.
+/// No request may crash the daemon or make it use excessive memory.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct HostileRequestTests {
     private func with(_ body: (StellarHost, RPCClient, ExtremeRequests) async throws -> Void) async throws {
@@ -29,7 +29,7 @@ struct HostileRequestTests {
         }
     }
 
-    @Test func numbersAtTheirExtremesEndNoDaemon() async throws {
+    @Test func extremeNumbersDoNotCrashDaemon() async throws {
         try await with { host, client, requests in
             let version = RPCMethod("stellar.services.version.v1.Version", "Version")
             var count = 0
@@ -45,8 +45,8 @@ struct HostileRequestTests {
         }
     }
 
-    /// A stranger's request costs at most 50 MB.
-    @Test func emptyMessagesCostLittleMemory() async throws {
+    /// An untrusted request may use at most 50 MB.
+    @Test func emptyMessageFloodUsesLittleMemory() async throws {
         try await with { host, client, requests in
             let daemon = try #require(host.daemon)
             for method in requests.methods {
@@ -61,15 +61,16 @@ struct HostileRequestTests {
         }
     }
 
-    /// Requests that never end fill the buffers of the whole daemon. It takes little more than their limit, and gives it back.
-    @Test func fullBuffersCostWhatTheirLimitSays() async throws {
+    /// Unfinished requests fill the daemon's buffers. Memory use must stay close to the limit, and drop again
+    /// afterwards.
+    @Test func requestBuffersStayNearMemoryLimit() async throws {
         try await with { host, client, _ in
             let daemon = try #require(host.daemon)
             let before = try daemon.kilobytes("VmRSS")
             let method = RPCMethod("stellar.services.application.v1.Application", "Create")
             let request = ByteBuffer(repeating: 1, count: 1_000_000)
             let limit = RPCServerLimits().maxTotalBufferedBytes
-            // Each holds less than one connection may, and all together hold twice the limit.
+            // Each client stays below the per-connection limit, but together they send twice the total limit.
             let (clients, calls) = (12, 50)
             #expect(clients * calls * request.readableBytes > 2 * limit)
             try await withThrowingTaskGroup(of: Void.self) { group in
@@ -99,8 +100,8 @@ struct HostileRequestTests {
         }
     }
 
-    /// A runtime is a program that containerd runs on the host, as root.
-    @Test func aProgramOfTheHostIsNoRuntime() async throws {
+    /// containerd runs the runtime binary on the host as root.
+    @Test func hostBinaryIsRejectedAsRuntime() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let text = """

@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// What programs of well-known images rely on: databases, web servers that give up root, entrypoints that edit files.
+/// Behaviour that popular images rely on: databases, web servers that drop root, and entrypoints that edit files.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ImageExpectationTests {
     /// Runs a script as a service, and returns what it printed before `end`.
@@ -29,7 +29,7 @@ struct ImageExpectationTests {
         return lines
     }
 
-    @Test func aWebServerWithoutRootHasPort80AndItsOwnName() async throws {
+    @Test func nonRootServerBindsPort80AndResolvesOwnName() async throws {
         try await StellarHost.with { host in
             var builder = try await ImageBuilder.busybox(
                 further: [
@@ -39,7 +39,7 @@ struct ImageExpectationTests {
                     ]
                 ]
             )
-            // A number without a name, as in the image of the unprivileged nginx.
+            // A UID without a user name, as in the unprivileged nginx image.
             builder.user = "101"
             let image = try await host.push("web", builder)
             let script =
@@ -48,16 +48,16 @@ struct ImageExpectationTests {
             let lines = try await output(host, image, script)
             let own = try String(contentsOf: URL(filePath: "/proc/self/oom_score_adj"), encoding: .utf8)
             let score = max(Int(own.filter { $0.isNumber || $0 == "-" }) ?? 0, 0)
-            // Open files: without CAP_SYS_RESOURCE the limit of the daemon is the most.
+            // Without CAP_SYS_RESOURCE, the open file limit cannot exceed the daemon's.
             #expect(lines.count == 7 && Int(lines[3]) ?? 0 > 4096)
             let others = lines.enumerated().filter { $0.offset != 3 }.map(\.element)
             #expect(others == ["101", "socket-goes-here", "1024", "probe.main.0", "page", "\(score)"])
-            // What the file says counts more than the image.
+            // The app file overrides the image.
             #expect(try await output(host, image, "id -u", #", "uid": 0"#) == ["0"])
         }
     }
 
-    @Test func aContainerHasItsOwnHostsFile() async throws {
+    @Test func containerHasItsOwnHostsFile() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let script = "echo 10.1.2.3 legacy >> /etc/hosts; grep -c legacy /etc/hosts; grep search /etc/resolv.conf"
@@ -66,7 +66,7 @@ struct ImageExpectationTests {
         }
     }
 
-    @Test func theOptionsOfAServiceReachItsContainer() async throws {
+    @Test func serviceOptionsApplyToContainer() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let output = "\(host.directory)/output"
@@ -97,7 +97,7 @@ struct ImageExpectationTests {
     }
 
     /// All replicas run the image that the tag named at the last create.
-    @Test func aTagThatIsPushedAgainIsDeployedAtTheNextCreate() async throws {
+    @Test func repushedTagIsDeployedOnNextCreate() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("page", .busybox(further: [[.init("version", .text("one"))]]))
             let text =
@@ -122,7 +122,7 @@ struct ImageExpectationTests {
         }
     }
 
-    @Test func aMissingFileIsNotReplacedByADirectory() async throws {
+    @Test func missingMountFileIsNotCreatedAsDirectory() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let source = "\(host.directory)/passwd"

@@ -43,7 +43,7 @@ struct InstallerTests {
         }
     }
 
-    @Test func aServerThatCannotBeANodeIsRefusedWithTheReason() async throws {
+    @Test func unsupportedServerIsRejectedWithReason() async throws {
         try await withServer { laptop, _ in
             for (command, status, reasons) in [
                 ("sctl cluster init root@10.77.0.1", 7, ["Fedora 42 is not supported", "systemd is not running"]),
@@ -59,7 +59,7 @@ struct InstallerTests {
         }
     }
 
-    @Test func aContextUsesAnotherNodeIfTheFirstIsDown() async throws {
+    @Test func contextFailsOverToAnotherNode() async throws {
         try await withServer { laptop, cluster in
             let node = cluster.nodes[0]
             try await node.start()
@@ -76,7 +76,7 @@ struct InstallerTests {
     }
 
     /// The daemon has two of the ports, so an ordinary listener could not test them.
-    @Test func theFirewallDecidesWhichPortsAreReportedAsOpen() async throws {
+    @Test func portCheckReflectsFirewallRules() async throws {
         try await StellarCluster.with(2) { cluster in
             let (server, client) = (cluster.nodes[0], cluster.nodes[1])
             try await server.start()

@@ -5,10 +5,10 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
-/// Commands in containers leave nothing, however many there are and however they end.
+/// `sctl exec` must not leak resources, however many commands run and however they exit.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct ManyCommandsTests {
-    @Test func manyCommandsLeaveNothing() async throws {
+    @Test func manyExecsLeakNoResources() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("many.json", shellApp("many", image, "sleep 100000")))
@@ -36,7 +36,7 @@ struct ManyCommandsTests {
                 for _ in 0..<4 { group.addTask { try await run(count / 4) } }
                 try await group.waitForAll()
             }
-            // The container has its own process alone, and the daemon as many open files as before.
+            // Only the container's main process remains, and the daemon has as many open files as before.
             let processes = try await host.containerd.ctr("tasks", "ps", "many.main.0")
             #expect(processes.split(separator: "\n").count == 2, "\(processes)")
             try await eventually("the daemon has closed its files", within: .seconds(30)) {
@@ -49,7 +49,7 @@ struct ManyCommandsTests {
         }
     }
 
-    @Test func aShellEndsWithItsDaemonAndTheLogStaysWhole() async throws {
+    @Test func shellExitsWithDaemonAndLogStaysComplete() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let counter = "i=0; while :; do i=$((i+1)); echo line $i; usleep 2000; done"

@@ -36,7 +36,7 @@ struct MonitoringTests {
         ThreadingHTTPServer(("", 8000), Handler).serve_forever()
         """
 
-    @Test func anotherHostWatchesTheCluster() async throws {
+    @Test func externalHostMonitorsCluster() async throws {
         try await StellarCluster.with(4, containerd: .shared) { cluster in
             let (nodes, watcher) = (Array(cluster.nodes.prefix(3)), cluster.nodes[3])
             _ = try await cluster.push("library/busybox", .busybox())
@@ -52,7 +52,7 @@ struct MonitoringTests {
             try await scrape(nodes, from: watcher)
             try await receiveAlerts(of: cluster, on: watcher)
 
-            // An app may have the gateway's port.
+            // An app may publish the same port as the gateway.
             let console = Self.app + "\n    ports: [\"9001:80\"]"
             try await nodes[0].sctl("deploy", "-f", nodes[0].file("shop.yaml", console))
             try await eventually("the app answers on port 9001", every: .milliseconds(300)) {
@@ -95,7 +95,7 @@ struct MonitoringTests {
         #expect(try await call("/v1/login", token: "", "-d", String(repeating: "x", count: 5000)).hasSuffix("413"))
         #expect(try await call("/v1/apps/shop/scale", token: admin, "-d", #"{"replicas": -1}"#).hasSuffix("400"))
 
-        // Limits to apps apply as they do over gRPC, and the log names the caller.
+        // App-scoped logins are restricted as they are over gRPC, and the log names the caller.
         let other = try await grant("ci --role deploy --apps blog")
         for path in ["/v1/apps/shop/logs", "/v1/apps/shop/metrics", "/v1/events", "/metrics"] {
             #expect(try await call(path, token: other).hasSuffix("403"), "\(path)")
@@ -201,7 +201,7 @@ struct MonitoringTests {
             try await cluster.drop(from: lone, to: other)
             try await cluster.drop(from: other, to: lone)
         }
-        let expected = ["Node \(lone.name) is down or unreachable.", "\(lone.name) reaches only 1 of 3 nodes."]
+        let expected = ["Node \(lone.name) is down or unreachable.", "\(lone.name) can reach only 1 of 3 nodes."]
         for text in expected { try await waitFor("CRITICAL: \(text)") }
         try await cluster.heal()
         for text in expected { try await waitFor("RESOLVED (was: \(text)") }

@@ -9,7 +9,7 @@ import Testing
     .timeLimit(.minutes(15))
 )
 struct NewestProgramsTests {
-    @Test func theNewestProgramsServeAnHTTPSApp() async throws {
+    @Test func newestDependenciesServeHTTPSApp() async throws {
         let newest = try #require(NewestPrograms.directory)
         try await StellarCluster.with(1, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())

@@ -1,12 +1,12 @@
 import StellarTestKit
 import Testing
 
-/// What a node's key and certificate prove, with built daemons.
+/// Tests node keys and certificates with real daemons.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(10)))
 struct NodeKeyTests {
     private static let year = Duration.seconds(365 * 86_400)
 
-    /// Waits until each node reaches the API of each other one.
+    /// Waits until every node can call the API of every other node.
     private func call(_ nodes: [StellarCluster.Node]) async throws {
         for node in nodes {
             try await eventually("\(node.name) calls all nodes") {
@@ -16,7 +16,7 @@ struct NodeKeyTests {
         }
     }
 
-    @Test func nodesThatWereOffForAYearRenewTheirCertificates() async throws {
+    @Test func nodesRenewCertificatesAfterYearOffline() async throws {
         try await StellarCluster.with(2) { cluster in
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             for node in cluster.nodes { try await node.shiftClock(by: .zero) }
@@ -28,27 +28,27 @@ struct NodeKeyTests {
             await second.stop()
             for node in cluster.nodes { try await node.shiftClock(by: Self.year) }
             try await eventually("the other node goes on") {
-                first.logs("changed the gossip key") && first.logs("certificate had expired") ? true : nil
+                first.logs("rotated the gossip key") && first.logs("node's expired certificate") ? true : nil
             }
-            // It has missed the gossip key, so it cannot learn the date.
+            // The node missed the new gossip key, so it cannot learn the date from its peers.
             try await second.shiftClock(by: .zero)
             try await second.start()
             try await eventually("it names the cause") { second.logs("check this node's date") ? true : nil }
             await second.stop()
             try await second.shiftClock(by: Self.year)
             try await second.start()
-            #expect(second.logs("certificate had expired"))
+            #expect(second.logs("node's expired certificate"))
             try await call(cluster.nodes)
         }
     }
 
-    @Test func nodesWithClocksThatAreYearsApartCallEachOther() async throws {
+    @Test func nodesConnectDespiteYearsOfClockSkew() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.nodes[1].shiftClock(by: Self.year * 3)
             try await cluster.nodes[2].shiftClock(by: Self.year * -3)
             try await cluster.form()
             try await call(cluster.nodes)
-            // The slow clock keeps no login alive.
+            // A slow clock does not keep an expired login valid.
             let (first, laptop) = (cluster.nodes[0], cluster.nodes[1])
             let login = try laptop.file(
                 "eve",
@@ -61,7 +61,7 @@ struct NodeKeyTests {
         }
     }
 
-    @Test func aHostBehindNATIsAdmitted() async throws {
+    @Test func nodeBehindNATIsAdmitted() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, router, host) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             try await host.move(to: "192.168.7.2")
@@ -88,7 +88,7 @@ struct NodeKeyTests {
         }
     }
 
-    @Test func theGossipKeyAloneTakesNoName() async throws {
+    @Test func gossipKeyAloneCannotImpersonateNode() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, thief) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             first.flags = ["--gossip-key", String(repeating: "1c", count: 32)]
@@ -100,10 +100,10 @@ struct NodeKeyTests {
             await second.stop()
             thief.flags = first.flags + second.flags + ["--insecure", "--node-name", second.name]
             try await thief.start()
-            try await eventually("the claim is dropped") { first.logs("proof of its key") ? true : nil }
+            try await eventually("the claim is dropped") { first.logs("version range or key proof") ? true : nil }
             #expect(try await first.listed().count { $0.node.status == "alive" } == 1)
             await thief.stop()
-            // An admitted host takes the name with a new key.
+            // An admitted node can take over the name with a new key.
             let lost = "\(second.directory)/lost"
             try await ChildProcess.check("mv", [second.dataDirectory, lost])
             try await second.start(approvedBy: first)
@@ -117,7 +117,7 @@ struct NodeKeyTests {
         }
     }
 
-    /// Prints the datagrams of gossip that a host receives.
+    /// Prints the gossip datagrams that a host receives.
     private static let record = """
         import socket
         tap = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_UDP)
@@ -125,7 +125,7 @@ struct NodeKeyTests {
             packet = tap.recv(2000)
             if int.from_bytes(packet[22:24]) == 7946: print(packet[28:].hex(), flush=True)
         """
-    /// Sends them in reverse order, and then with one bit changed.
+    /// Replays the datagrams in reverse order, and then again with one bit flipped.
     private static let replay = """
         import socket, sys, time
         out = socket.socket(type=socket.SOCK_DGRAM)
@@ -143,7 +143,8 @@ struct NodeKeyTests {
             let tap = try BackgroundProcess("nsenter", [first.wrapper[1], "python3", "-c", Self.record], log: file)
             defer { tap.kill() }
             try await cluster.form()
-            // The recording has a write that is deleted, the leave of a live node, and the arrival of one that is gone.
+            // The recording contains a write that is later deleted, a leave of a live node, and a join of a node that
+            // is gone.
             try await second.write("old", "value")
             try await cluster.agree(on: ["old": ["value"]])
             await second.stop()

@@ -1,10 +1,10 @@
 import StellarTestKit
 import Testing
 
-/// Commands of operators, and their failures, with the built programs.
+/// Everyday operator commands and their failures, with the real binaries.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
 struct OperationsTests {
-    @Test func aRestartOfTheDaemonDisturbsNoContainer() async throws {
+    @Test func daemonRestartLeavesContainersRunning() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("calm", image, "sleep 1000")))
@@ -22,7 +22,7 @@ struct OperationsTests {
         }
     }
 
-    @Test func theDaemonHasFewRights() async throws {
+    @Test func daemonDropsUnneededCapabilities() async throws {
         try await StellarHost.with { host in
             let pid = try #require(host.daemon?.pid)
             let status = try await ChildProcess.check("cat", ["/proc/\(pid)/status"]).split(separator: "\n")
@@ -31,9 +31,9 @@ struct OperationsTests {
             }
             #expect(value("NoNewPrivs") == "1" && value("Seccomp") == "2")
             // CAP_CHOWN, DAC_OVERRIDE, FOWNER, FSETID, KILL, NET_BIND_SERVICE, NET_ADMIN, NET_RAW, SYS_PTRACE, SYS_ADMIN, MKNOD,
-            // SETGID, SETUID, SETFCAP: tar restores volumes with all that their files have.
+            // SETGID, SETUID, SETFCAP. tar needs these to restore all file attributes in a volume.
             for set in ["CapPrm", "CapEff", "CapBnd"] { #expect(value(set) == "00000000882834fb", "\(set)") }
-            // Containers have what they had before: an entrypoint that begins as root can become another user.
+            // Containers keep their capabilities, so an entrypoint that starts as root can switch users.
             let image = try await host.push("busybox", .busybox())
             let script =
                 "printf 'root:x:0:0::/:/bin/sh\\\\nold:x:7:7::/:/bin/sh\\\\n' > /etc/passwd; su old -c id && sleep 1000"
@@ -45,7 +45,7 @@ struct OperationsTests {
         }
     }
 
-    @Test func anEndedServiceIsStartedAgain() async throws {
+    @Test func exitedServiceIsRestarted() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("back", image, "sleep 1000")))
@@ -59,7 +59,7 @@ struct OperationsTests {
         }
     }
 
-    @Test func aFailedCreateNamesTheContainerAndItsLastOutput() async throws {
+    @Test func failedCreateReportsContainerAndLastOutput() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
@@ -74,7 +74,7 @@ struct OperationsTests {
         }
     }
 
-    @Test func aMissingImageIsNamedAndNothingIsLeft() async throws {
+    @Test func missingImageIsReportedAndCleanedUp() async throws {
         try await StellarHost.with { host in
             let before = try await host.leftovers()
             let missing = "\(host.registry.host)/no/such:1"
@@ -84,7 +84,7 @@ struct OperationsTests {
                 "-f",
                 host.file("a.json", shellApp("none", missing, "true"))
             )
-            // Nothing was created, so the status says why.
+            // Nothing was created, so the exit status identifies the cause.
             #expect(result.status == 4)
             #expect(result.errors.contains(missing), "\(result.errors)")
             _ = try await host.run("apps", "delete", "none")
@@ -92,7 +92,7 @@ struct OperationsTests {
         }
     }
 
-    @Test func simultaneousCreatesMakeTheAppOnce() async throws {
+    @Test func concurrentCreatesCreateAppOnce() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let file = try host.file("a.json", shellApp("twice", image, "sleep 1000"))
@@ -113,7 +113,7 @@ struct OperationsTests {
         }
     }
 
-    @Test func aProcessThatIgnoresSIGTERMIsKilled() async throws {
+    @Test func processIgnoringSIGTERMIsKilled() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()

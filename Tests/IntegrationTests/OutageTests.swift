@@ -7,7 +7,7 @@ struct OutageTests {
     /// The daemon reconciles every 15 seconds, and a busy machine is slow.
     private static let timeout = Duration.seconds(300)
 
-    @Test func theDaemonServesWithoutContainerdAndRecovers() async throws {
+    @Test func daemonServesWithoutContainerdAndRecovers() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("early", image, "sleep 1000")))
@@ -30,7 +30,7 @@ struct OutageTests {
             }
 
             try await host.containerd.start()
-            // The former app runs again by itself, and a new one can be created.
+            // The existing app restarts by itself, and a new one can be created.
             try await eventually("the former app runs", within: Self.timeout) {
                 try await host.runs("early") ? true : nil
             }
@@ -42,7 +42,7 @@ struct OutageTests {
         }
     }
 
-    @Test func aDeleteDuringAContainerdOutageFinishesAfterIt() async throws {
+    @Test func deleteCompletesAfterContainerdOutage() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let before = try await host.leftovers()
@@ -58,7 +58,7 @@ struct OutageTests {
         }
     }
 
-    @Test func aContainerdCrashDuringACreateLeavesNothing() async throws {
+    @Test func containerdCrashDuringCreateLeaksNoResources() async throws {
         var random = SplitMix64(seed: Soak.seed("outages"))
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())

@@ -5,7 +5,7 @@ import Testing
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct PortTests {
     @Test(arguments: ["vxlan", "routes"])
-    func portsLeadToReplicas(_ overlay: String) async throws {
+    func publishedPortsReachReplicas(_ overlay: String) async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second, client) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -20,7 +20,7 @@ struct PortTests {
             }
             let before = try await [first.steadyLeftovers(), second.steadyLeftovers()]
 
-            // mesh: one replica, served by both nodes, by every way to them.
+            // Mesh mode: both nodes serve a single replica, over every route.
             let mesh = try first.file("mesh.json", Self.app("mesh", image, #""8080:80""#))
             try await first.sctl("apps", "create", "-f", mesh)
             let replica =
@@ -31,14 +31,14 @@ struct PortTests {
                 try await node.reads("\(node.address):8080", "mesh.page.0")
             }
             for node in [replica, other] { try await node.reads("127.0.0.1:8080", "mesh.page.0") }
-            // A container reaches the port of its own host, which leads back to itself.
+            // A container can reach itself through its own host's published port.
             #expect(try await replica.read("\(replica.address):8080", from: "mesh.page.0") == "mesh.page.0")
-            // What the host serves on 127.0.0.1 stays its own.
+            // The host's services on 127.0.0.1 are not exposed.
             #expect(try await replica.routesLoopback() == "1")
             let local = try await replica.inside("sh", "-c", Self.guardCheck)
             #expect(local.output.contains("-d 127.0.0.0/8 ! -i lo") && local.output.contains("-j DROP"), "\(local)")
 
-            // A request that stays open during the next changes of the rules.
+            // Keep a request open while the firewall rules change.
             let (log, end) = ("\(client.directory)/slow", "\(client.directory)/end")
             let request = """
                 exec 3<>/dev/tcp/\(first.address)/8080; printf 'GET / HTTP/1.0\\r\\n' >&3; echo open
@@ -53,7 +53,7 @@ struct PortTests {
             }
             try await prints("open")
 
-            // host: the container sees the client.
+            // Host mode: the container sees the client's address.
             let host = try first.file(
                 "host.json",
                 Self.app("host", image, #"{"port": "81:80", "mode": "host"}"#, node: second.name)
@@ -66,14 +66,14 @@ struct PortTests {
             let table = try await second.sctl("ports")
             #expect(table.contains("8080:80") && table.contains("81:80"), "\(table)")
 
-            // Other programs flush the firewall: the ports are back in a moment.
+            // If another process flushes the firewall, the ports are restored promptly.
             _ = try await first.inside("iptables", "-t", "nat", "-F")
             try await eventually("the port is back") {
                 try await client.read("\(first.address):8080") == "mesh.page.0" ? true : nil
             }
             _ = try client.file("end", "")
             try await prints("mesh.page.0")
-            // A daemon that is killed and started again changes nothing.
+            // Killing and restarting the daemon does not affect the ports.
             replica.kill()
             try await client.reads("\(replica.address):8080", "mesh.page.0")
             try await replica.start()
@@ -93,8 +93,8 @@ struct PortTests {
         }
     }
 
-    /// As on a host with Docker, which forwards only what a rule allows.
-    @Test func portsByPlaceAndRangeWorkBehindAFirewall() async throws {
+    /// The FORWARD policy is DROP, as on a host that runs Docker.
+    @Test func portBindingsAndRangesWorkBehindFirewall() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (node, client) = (cluster.nodes[0], cluster.nodes[1])
@@ -109,7 +109,7 @@ struct PortTests {
         }
     }
 
-    @Test func takenPortsAreRefusedByName() async throws {
+    @Test func portConflictsAreRejectedWithOwner() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
@@ -137,13 +137,13 @@ struct PortTests {
         }
     }
 
-    /// The kernel would keep a client that sends without a pause on the old container.
-    @Test func datagramsFollowTheReplica() async throws {
+    /// Connection tracking would otherwise keep a continuously sending client on the old container.
+    @Test func udpFlowSwitchesToNewReplica() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (node, client) = (cluster.nodes[0], cluster.nodes[1])
             try await node.start()
-            // The port of the client stays the same, so for the kernel it is one flow.
+            // The client keeps its source port, so the kernel sees a single flow.
             let question = """
                 import socket
                 s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -159,7 +159,7 @@ struct PortTests {
                     """
                 )
                 try await node.sctl("apps", "create", "-f", file)
-                // Busybox has no server for UDP: one of this machine runs in the container's network.
+                // Busybox has no UDP server, so run one from this machine in the container's network namespace.
                 let server = """
                     import socket
                     s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
@@ -177,7 +177,7 @@ struct PortTests {
                     try await client.inside("/usr/bin/python3", "-c", question).output == name ? true : nil
                 }
                 try await node.sctl("apps", "delete", name)
-                // It takes the address that is free now, so that the next replica has another one.
+                // Occupy the freed address, so that the next replica gets a different one.
                 let next = try node.file("next.json", Self.app("next-\(name)", image, ""))
                 try await node.sctl("apps", "create", "-f", next)
             }
@@ -186,7 +186,7 @@ struct PortTests {
 
     private static let guardCheck = "iptables-save -t mangle | grep STELLAR-stellar0-lo"
 
-    /// Its page has the replica's name, and `/cgi-bin/who` the client's address.
+    /// An app that serves the replica's name, and the client's address at `/cgi-bin/who`.
     private static func app(_ name: String, _ image: String, _ port: String, node: String = "") -> String {
         let who = #"printf '%s\\n' '#!/bin/sh' 'echo Content-Type: text/plain' echo 'echo $REMOTE_ADDR' > who"#
         let commands = [
@@ -204,13 +204,13 @@ struct PortTests {
 }
 
 extension StellarCluster.Node {
-    /// What a web server at `ADDRESS:PORT[/PATH]` responds to this host; nil without a response.
+    /// Fetches `ADDRESS:PORT[/PATH]` from this host. Returns nil if there is no response.
     fileprivate func read(_ place: String) async throws -> String? {
         let response = try await inside("curl", "-s", "-m", "5", "http://\(place)")
         return response.status == 0 ? String(response.output.filter { !$0.isNewline }) : nil
     }
 
-    /// The same from a container: Debian's static busybox has a wget that crashes.
+    /// Fetches a page from inside a container. Avoids wget, which crashes in Debian's static busybox.
     fileprivate func read(_ place: String, from container: String) async throws -> String? {
         let address = place.replacing(":", with: " ")
         let request = #"printf 'GET / HTTP/1.0\r\n\r\n' | nc -w 5 \#(address)"#

@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// What web apps speak beside plain requests, and what attackers send, through a real Caddy.
+/// Sends streaming traffic and malicious requests through a real Caddy.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .memberlist), .timeLimit(.minutes(15)))
 struct ProxyProtocolTests {
     private static func endpoint(_ host: String, _ port: Int = 8080, _ config: String = #""tls": true"#) -> String {
@@ -29,7 +29,7 @@ struct ProxyProtocolTests {
         try await eventually("\(node.name) serves \(url)") { try await node.request(url) == text ? true : nil }
     }
 
-    @Test func streamsPassAndAttacksDoNot() async throws {
+    @Test func proxyForwardsStreamsAndBlocksAttacks() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, program) = (try await cluster.push("webapp", WebApp.image()), try await WebApp.program())
             let node = cluster.nodes[0]
@@ -54,7 +54,7 @@ struct ProxyProtocolTests {
             let log = try String(contentsOfFile: "\(node.dataDirectory)/proxy/logs/caddy.log", encoding: .utf8)
             #expect(!log.contains("tls.obtain"), "nothing is ordered for a name that is a path")
 
-            // A thousand further hosts need no other configuration.
+            // Adding a thousand host names does not change Caddy's configuration.
             let configuration = try await node.sctl("proxy", "config")
             try await create("many", image, (1...1000).map { Self.endpoint("h\($0).test") }, on: node)
             for number in [1, 500, 1000] { try await serves("https://h\(number).test/", on: node) }
@@ -62,7 +62,7 @@ struct ProxyProtocolTests {
         }
     }
 
-    @Test func settingsOfAnEndpointTakeEffect() async throws {
+    @Test func endpointSettingsTakeEffect() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
             node.flags = ["--proxy-acme-directory", "https://127.0.0.1:1/directory"]
@@ -71,7 +71,7 @@ struct ProxyProtocolTests {
                 "limits": "1KB", "timeouts": "1s", "compress": true, "headers": {"X-Part": "page"},
                 "proxy_upstream_headers": {"X-Echo": "\(String(repeating: "echo", count: 200))"}
                 """
-            // No public authority issues certificates for these.
+            // No public CA issues certificates for these names.
             let names = ["nas", "a.b.c.d.e.f.test"]
             try await create(
                 "web",
@@ -97,7 +97,7 @@ struct ProxyProtocolTests {
     }
 
     /// Clients in the cluster resolve the name of a service for each request.
-    @Test func noRequestByNameFailsInARollout() async throws {
+    @Test func requestsByDNSNameSucceedDuringRollout() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let (image, first) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
             try await cluster.form()
@@ -125,7 +125,7 @@ struct ProxyProtocolTests {
         }
     }
 
-    @Test func connectionsOfAllKindsOutliveADeployToAnotherPort() async throws {
+    @Test func connectionsSurviveDeployThatChangesPort() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let (first, front) = (cluster.nodes[0], cluster.nodes[2])
@@ -145,7 +145,7 @@ struct ProxyProtocolTests {
     }
 
     /// A package manager replaces the binary some time before it restarts the daemon.
-    @Test func aBrokenBinaryOnDiskDoesNotAffectTheRunningProxy() async throws {
+    @Test func brokenBinaryOnDiskDoesNotAffectRunningProxy() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let node = cluster.nodes[0]
@@ -164,7 +164,7 @@ struct ProxyProtocolTests {
     }
 
     /// The nodes start with `--insecure` from a copy of the binaries, so that the restart is also an upgrade.
-    @Test func anOpenClusterTurnsSecureUnderLoadDespiteFailures() async throws {
+    @Test func insecureClusterIsSecuredUnderLoadDespiteFailures() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
@@ -208,15 +208,16 @@ struct ProxyProtocolTests {
             }
             #expect(try await first.run("cluster", "health").errors.contains("cluster secure"))
             let securing = try await WebApp.load("web.test", socketsTo: "web.test", from: first) {
-                // One node cannot do the second step, and nobody repeats the command.
+                // One node fails the second step, and the command is not repeated.
                 let obstacle = "\(late.dataDirectory)/gossip-keys.json"
                 try FileManager.default.createDirectory(atPath: obstacle, withIntermediateDirectories: false)
-                #expect(try await first.run("cluster", "secure").errors.contains("this one follows"))
+                #expect(try await first.run("cluster", "secure").errors.contains("has not switched yet"))
                 try FileManager.default.removeItem(atPath: obstacle)
                 try await eventually("all nodes are secured") {
                     try await late.run("cluster", "keys", "list").output.contains("3 of 3") ? true : nil
                 }
-                // Each proxy made an authority for private names. Now they learn of the oldest, in one of their passes.
+                // Each proxy created its own CA for private names. Wait for a reconcile pass in which they adopt the
+                // oldest one.
                 try await Task.sleep(for: .seconds(6))
             }
             #expect(securing.failed == 0 && securing.closed == 0, "\(securing)")
@@ -260,8 +261,9 @@ struct ProxyProtocolTests {
         }
     }
 
-    /// Caddy finds replicas by SRV records. Who forges those gets the requests of any host.
-    @Test func nobodyForgesTheRecordsOfTheProxy() async throws {
+    /// Caddy finds replicas through SRV records. An attacker who could forge them would receive the requests for any
+    /// host.
+    @Test func proxyDNSRecordsCannotBeForged() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let (node, stranger) = (cluster.nodes[0], cluster.nodes[1])
@@ -271,7 +273,7 @@ struct ProxyProtocolTests {
             let port = try String(contentsOfFile: "\(node.stateDirectory)/proxy/ports", encoding: .utf8).prefix {
                 $0 != " "
             }
-            // A user of the host cannot open the port, even where it is free.
+            // A local user cannot bind the port, even on an address on which it is free.
             let bind = "import socket; socket.socket(type=socket.SOCK_DGRAM).bind(('127.0.0.9', \(port)))"
             #expect(
                 try await node.inside("setpriv", "--reuid=65534", "/usr/bin/python3", "-c", bind).errors.contains(
@@ -294,10 +296,10 @@ struct ProxyProtocolTests {
         }
     }
 
-    @Test func withoutAUsableCaddyAllElseWorks() async throws {
+    @Test func nodeWorksWithoutUsableCaddy() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
-            // Debian's is in /usr/bin.
+            // Debian installs Caddy in /usr/bin, so leave that out of PATH.
             node.useSandbox(["env", "PATH=\(node.directory):/usr/sbin"])
             try await node.start()
             func says(_ text: String) async throws {

@@ -9,7 +9,7 @@ struct ProxyRequestTests {
         var node: StellarCluster.Node
         var image: String
 
-        /// - Parameter endpoints: each host with the members of its `config`.
+        /// - Parameter endpoints: Each host name with the members of its `config`.
         @discardableResult
         func deploy(
             _ name: String,
@@ -151,9 +151,9 @@ struct ProxyRequestTests {
             async let pending = lab.curl("http://web.test/silent", "-m", "10")
             let list = try await eventually("a request is in flight") {
                 let list = try await lab.node.sctl("proxy", "list")
-                return list.contains("under way") ? list : nil
+                return list.contains("in flight") ? list : nil
             }
-            #expect(list.contains(", 1 under way") && !list.contains(", 2 under way"), "\(list)")
+            #expect(list.contains(", 1 in flight") && !list.contains(", 2 in flight"), "\(list)")
             _ = try await pending
             #expect(try await stalled.hasSuffix("closed\n"), "incomplete headers time out")
             #expect(try await lab.curl("http://web.test/peer") != peer, "idle connections to the app are closed")
@@ -230,11 +230,11 @@ struct ProxyRequestTests {
             #expect(locked.status == 0 && !locked.errors.contains("fragile"), "\(locked)")
             try await lab.waitFor("http://open.test/", status: 401)
             #expect(try await lab.curl("http://fragile.test/").hasSuffix(" 503"))
-            #expect(try await lab.node.run("cluster", "health").errors.contains("app fragile answers 503"))
+            #expect(try await lab.node.run("cluster", "health").errors.contains("app fragile responds with 503"))
         }
     }
 
-    @Test func aPasswordThatIsNotLoadedClosesTheHost() async throws {
+    @Test func hostIsBlockedUntilPasswordIsLoaded() async throws {
         try await TemporaryDirectory.with { directory in
             let roots = try await TestAuthority(directory: directory).certificate
             try await withLab(flags: ["--proxy-acme-roots", roots]) { lab in
@@ -271,7 +271,7 @@ struct ProxyRequestTests {
         }
     }
 
-    @Test func caddyHasNoRightsOfRoot() async throws {
+    @Test func caddyRunsUnprivileged() async throws {
         try await withLab { lab in
             let node = lab.node
             // Directives stand in for an attacker who controls Caddy.

@@ -49,8 +49,8 @@ struct ProxyTests {
         }
     }
 
-    /// Services share a host by path; one asks for a password.
-    @Test func partsOfAHostHaveSettingsOfTheirOwn() async throws {
+    /// Several services share a host name by path, and one of them requires a password.
+    @Test func pathsOfOneHostHaveSeparateSettings() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let node = cluster.nodes[0]
@@ -76,7 +76,7 @@ struct ProxyTests {
             let list = try await node.sctl("proxy", "status")
             #expect(list.contains("plain.test/admin "), "\(list)")
 
-            // Directives of Caddy, for what has no field.
+            // Raw Caddy directives cover settings that have no field in the app file.
             func app(_ directives: String) throws -> String {
                 let page = Self.app("free", image, host: "free.test")
                 return try node.file("free.json", page.replacing(#""tls": false"#, with: #""caddy": [\#(directives)]"#))
@@ -110,8 +110,8 @@ struct ProxyTests {
         }
     }
 
-    /// A wrong one is named, and takes no other app down.
-    @Test func certificatesOfPeopleAreUsed() async throws {
+    /// An invalid certificate is reported, and does not affect other apps.
+    @Test func userProvidedCertificatesAreServed() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let node = cluster.nodes[0]
@@ -148,13 +148,13 @@ struct ProxyTests {
             }
             let visitors = try cluster.nodes.map { try Visitor($0, "http://plain.test/") }
 
-            // The request of 2 seconds ends before its replica is stopped.
+            // The two-second request finishes before its replica is stopped.
             async let slow = first.visit("http://plain.test/cgi-bin/slow")
             try await Task.sleep(for: .milliseconds(300))
             try await second.sctl("apps", "restart", "web")
             #expect(try await slow == .init(status: 200, body: "slow"))
 
-            // A new version of it.
+            // Deploy a new version of the app.
             let changed = Self.app("web", image, host: "plain.test", replicas: 3, version: 2)
             try await second.sctl("apps", "create", "-f", second.file("web2.json", changed))
 
@@ -180,11 +180,11 @@ struct ProxyTests {
         }
     }
 
-    @Test func theProxyReturnsAfterItsOwnFailures() async throws {
+    @Test func proxyRecoversFromFailures() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let node = cluster.nodes[0]
-            // Another web server has the port.
+            // Another web server is using the port.
             let other = try BackgroundProcess(
                 node.wrapper[0],
                 Array(node.wrapper.dropFirst()) + ["busybox", "httpd", "-f", "-p", "80", "-h", node.directory],
@@ -193,12 +193,12 @@ struct ProxyTests {
             try await node.start()
             let app = try node.file("web.json", Self.app("web", image, host: "plain.test"))
             let deploy = try await node.run("apps", "create", "-f", app)
-            #expect(deploy.errors.contains("port 80 is taken by busybox"), "\(deploy)")
+            #expect(deploy.errors.contains("port 80 is in use by busybox"), "\(deploy)")
             try await eventually("the status names the other server") {
-                try await node.sctl("proxy", "status").contains("port 80 is taken by busybox") ? true : nil
+                try await node.sctl("proxy", "status").contains("port 80 is in use by busybox") ? true : nil
             }
             let health = try await node.run("cluster", "health")
-            #expect(health.status != 0 && health.errors.contains("port 80 is taken by busybox"), "\(health)")
+            #expect(health.status != 0 && health.errors.contains("port 80 is in use by busybox"), "\(health)")
 
             // Caddy itself fails at every start if it cannot open the UDP port for HTTP/3.
             let hold =
@@ -218,11 +218,11 @@ struct ProxyTests {
             for command in [try await node.run("cluster", "health"), try await node.run("apps", "create", "-f", app)] {
                 #expect(command.errors.contains("address already in use"), "\(command)")
             }
-            #expect(!node.logs("the proxy runs"))
+            #expect(!node.logs("proxy started"))
             udp.kill()
             try await node.serves("http://plain.test/", ["web.page.0"])
 
-            // The last two: it hangs, and it has lost its socket.
+            // In the last two cases, Caddy hangs or loses its socket.
             for (program, fault) in [
                 ("caddy", "kill -9"), ("stellar", "kill -9"), ("caddy", "kill -STOP"), ("caddy", "rm"),
             ] {
@@ -272,7 +272,7 @@ struct ProxyTests {
 /// Sends requests in two loops: one with GET and one with POST.
 private struct Visitor {
     let node: StellarCluster.Node
-    /// They end with this value.
+    /// The loops stop when this value is released.
     private let loops: [BackgroundProcess]
     private var file: String { "\(node.directory)/visits" }
 
@@ -300,11 +300,11 @@ private struct Visitor {
 extension StellarCluster.Node {
     fileprivate struct Page: Hashable {
         var status: Int
-        /// The content without white space at its end; of a redirect, its target.
+        /// The body without trailing whitespace, or the target of a redirect.
         var body: String
     }
 
-    /// Requests a page from this node's proxy, with trust in its own authority.
+    /// Requests a page from this node's proxy, trusting the proxy's own CA.
     fileprivate func visit(_ url: String) async throws -> Page {
         let authority = "\(dataDirectory)/proxy/storage/pki/authorities/local/root.crt"
         let trust = url.hasPrefix("https") ? ["--cacert", authority] : []
@@ -332,7 +332,7 @@ extension StellarCluster.Node {
         }
     }
 
-    /// A process of this node's proxy.
+    /// The PID of one of this node's proxy processes.
     fileprivate func proxyProcess(_ program: String) async throws -> Int32? {
         let file = program == "caddy" ? "caddy" : "names"
         let text = FileManager.default.contents(atPath: "\(stateDirectory)/proxy/\(file).pid") ?? Data()

@@ -6,7 +6,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
-/// The API validates requests as sctl does: a refused request names the field, and leaves nothing behind.
+/// The API validates requests as sctl does. A rejected request names the invalid field and leaves nothing behind.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct RawClientTests {
     private typealias Request = ApplicationCreateRequest
@@ -105,7 +105,7 @@ struct RawClientTests {
         ),
     ]
 
-    @Test func invalidAppsAreRefusedByFieldPath() async throws {
+    @Test func invalidAppsAreRejectedWithFieldPath() async throws {
         try await StellarHost.with { host in
             let before = try await host.leftovers()
             try await withClient(host) { client in
@@ -132,8 +132,9 @@ struct RawClientTests {
         }
     }
 
-    /// An address for such an id would be kept for ever, and such a record would hide a name of the world from all containers.
-    @Test func idsAndNamesOfOthersAreRefused() async throws {
+    /// An address allocated to such an ID would never be freed, and such a record would shadow a public DNS name for
+    /// all containers.
+    @Test func invalidIDsAndPublicDNSNamesAreRejected() async throws {
         try await StellarHost.with { host in
             try await withClient(host) { client in
                 for id in ["../../etc", "", "a/b", String(repeating: "a", count: 77)] {

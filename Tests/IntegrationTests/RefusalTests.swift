@@ -1,10 +1,10 @@
 import StellarTestKit
 import Testing
 
-/// A daemon that cannot start reports the obstacle and the fix, ends with the documented status, and changes nothing.
+/// A daemon that cannot start reports the cause and the fix, exits with the documented status, and changes nothing.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct RefusalTests {
-    @Test func aTakenPortIsNamedWithItsHolder() async throws {
+    @Test func portConflictReportsOwningProcess() async throws {
         try await StellarHost.with { host in
             let port = host.address.split(separator: ":")[1]
             let refusal = try await host.refusal(host.otherDaemon() + ["--agent-port", "\(port)"])
@@ -18,9 +18,9 @@ struct RefusalTests {
         }
     }
 
-    @Test func theDaemonNeedsRoot() async throws {
+    @Test func daemonRequiresRoot() async throws {
         try await StellarHost.with(start: false) { host in
-            // Not root for the daemon, and still able to read the program, wherever the tests were built.
+            // Run the daemon as a non-root user that can still read the binary, wherever the tests were built.
             let isAllowed = try await ChildProcess.run("unshare", ["--user", "true"]).status == 0
             let nobody = ["setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups"]
             let refusal = try await host.refusal([], in: isAllowed ? ["unshare", "--user"] : nobody)
@@ -29,7 +29,7 @@ struct RefusalTests {
         }
     }
 
-    @Test func aSecondDaemonNeverSharesResourcesOfTheFirst() async throws {
+    @Test func secondDaemonCannotShareResources() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             try await host.sctl("apps", "create", "-f", host.file("a.json", shellApp("safe", image, "sleep 1000")))
@@ -37,12 +37,12 @@ struct RefusalTests {
             for (flag, value, thing) in [
                 ("--data-dir", host.dataDirectory, "DataDir \(host.dataDirectory)"),
                 ("--state-dir", host.stateDirectory, "StateDir \(host.stateDirectory)"),
-                ("--bridge", host.bridge, "the bridge \(host.bridge)"),
-                ("--namespace", host.containerd.namespace, "the namespace \(host.containerd.namespace)"),
+                ("--bridge", host.bridge, "bridge \(host.bridge)"),
+                ("--namespace", host.containerd.namespace, "containerd namespace \(host.containerd.namespace)"),
             ] {
                 let refusal = try await host.refusal(host.otherDaemon() + [flag, value])
                 #expect(refusal.status == 1)
-                for part in ["stellar: another stellar ", thing, flag] {
+                for part in ["stellar: another Stellar daemon is using ", thing, flag] {
                     #expect(refusal.message.contains(part), "\(part): \(refusal.message)")
                 }
             }
@@ -52,7 +52,7 @@ struct RefusalTests {
         }
     }
 
-    @Test func unusableDirectoriesAreNamed() async throws {
+    @Test func unusableDirectoriesAreReported() async throws {
         try await StellarHost.with(start: false) { host in
             let file = try host.file("file", "")
             for (flag, member) in [("--data-dir", "DataDir"), ("--state-dir", "StateDir")] {
@@ -85,7 +85,7 @@ struct RefusalTests {
         }
     }
 
-    @Test func missingDirectoriesAreMade() async throws {
+    @Test func missingDirectoriesAreCreated() async throws {
         try await StellarHost.with(start: false) { host in
             host.flags = ["--state-dir", "\(host.directory)/a/b/c", "--data-dir", "\(host.directory)/d/e/f"]
             try await host.start()
@@ -118,7 +118,7 @@ struct RefusalTests {
         }
     }
 
-    @Test func configurationFilesThatFailToOpenAreNamed() async throws {
+    @Test func unreadableConfigurationFilesAreReported() async throws {
         try await TemporaryDirectory.with { directory in
             for (path, reason) in [("\(directory)/none.json", "No such file"), (directory, "Is a directory")] {
                 let result = try await ChildProcess.run(BuiltProduct.path("stellar"), ["server", "--config", path])
@@ -131,7 +131,7 @@ struct RefusalTests {
         }
     }
 
-    @Test func anUnknownFlagIsAUsageError() async throws {
+    @Test func unknownFlagIsUsageError() async throws {
         let result = try await ChildProcess.run(BuiltProduct.path("stellar"), ["server", "--data-dirr", "/x"])
         #expect(result.status == 64)
         #expect(result.errors.contains("--data-dirr"), "\(result.errors)")

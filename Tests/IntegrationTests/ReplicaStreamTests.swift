@@ -3,10 +3,10 @@ import StellarTestKit
 import SwiftProtobuf
 import Testing
 
-/// What people do with containers that run, from any node: read what they print, run commands in them, connect to them.
+/// Tests logs, exec, copying and port forwarding for running containers, from any node.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
 struct ReplicaStreamTests {
-    @Test func logsCommandsAndConnectionsOfReplicasOnAllNodes() async throws {
+    @Test func logsExecAndPortForwardingWorkAcrossNodes() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
@@ -24,27 +24,27 @@ struct ReplicaStreamTests {
             try await ownContainers(first, second, image)
 
             let events = try await second.sctl("events", "talk").split(separator: "\n").map(String.init)
-            #expect(events.first?.hasSuffix("node-0  talk create") == true, "\(events)")
+            #expect(events.first?.hasSuffix("node-0  talk received command: create") == true, "\(events)")
             for (id, node) in places {
-                #expect(events.contains { $0.contains("\(node.name)  \(id) runs at 172.16.") }, "\(events)")
+                #expect(events.contains { $0.contains("\(node.name)  \(id) is running at 172.16.") }, "\(events)")
             }
 
-            // What people change beside apps.
+            // Events also cover changes to resources other than apps.
             try await first.sctl("nameserver", "create", "printer.internal", "10.0.1.9")
             let all = try await second.sctl("events")
-            #expect(all.contains("node-0  cluster Nameserver/Create printer.internal "), "\(all)")
+            #expect(all.contains("node-0  cluster created DNS record printer.internal "), "\(all)")
             #expect(try await second.sctl("events", "--app", "talk").split(separator: "\n").map(String.init) == events)
 
             let top = try await first.sctl("top", "talk").split(separator: "\n").dropFirst()
             #expect(Set(top.compactMap { $0.split(separator: " ").first.map(String.init) }) == Set(places.map(\.id)))
 
-            // They are there for a while after the app.
+            // Logs remain available for a while after the app is deleted.
             try await second.sctl("apps", "delete", "talk")
             #expect(try await first.sctl("logs", there).contains("three"))
         }
     }
 
-    @Test func programsReceiveMessagesOfOtherNodes() async throws {
+    @Test func subscribersReceiveMessagesFromOtherNodes() async throws {
         try await StellarCluster.with(2) { cluster in
             try await cluster.form()
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
@@ -69,7 +69,7 @@ struct ReplicaStreamTests {
                         return subjects
                     }
                 }
-                // Messages are not stored, and the subscriber may not be there yet.
+                // Messages are not stored, and the subscriber may not have connected yet.
                 group.addTask {
                     try await StellarClient.connected(to: StellarEndpoint(sockets.0)) { client in
                         while true {
@@ -128,17 +128,17 @@ struct ReplicaStreamTests {
         let missing = try await second.run("exec", ids[0], "no-such-program")
         #expect(missing.status == 127 && missing.errors.contains("no-such-program"), "\(missing)")
         #expect(try await second.run("exec", ids[0], "/tmp").status == 126)
-        // Input, of any size, to a program on another node and back.
+        // Pipe input through a process on another node and back.
         for id in ids {
             let command =
                 "head -c 3000000 /dev/urandom > \(first.directory)/in; \(first.client) exec -i \(id) -- cat "
                 + "< \(first.directory)/in | cmp - \(first.directory)/in && echo same"
             #expect(try await ChildProcess.check("bash", ["-c", command]) == "same\n")
-            // It reads a part alone.
+            // The process reads only part of its input.
             let some = "\(first.client) exec -i \(id) -- head -c 10 < \(first.directory)/in | wc -c"
             #expect(try await ChildProcess.check("bash", ["-c", some]) == "10\n")
         }
-        // A terminal, as `script` makes one.
+        // Use `script` to allocate a terminal.
         let shell =
             "echo 'stty size; tty; exit 3' | TERM=xterm script -qec 'stty cols 97 rows 31; \(first.client) exec -it \(ids[1]) -- sh' /dev/null"
         let terminal = try await ChildProcess.run("bash", ["-c", shell])
@@ -154,7 +154,8 @@ struct ReplicaStreamTests {
         }
     }
 
-    /// Files and folders into a container of the other node and back, with names that a shell would read as something else.
+    /// Copies files and directories to a container on the other node and back. Their names contain shell
+    /// metacharacters.
     private func copies(_ node: Node, _ id: String) async throws {
         let folder = "\(node.directory)/copies"
         let script = #"""
@@ -172,7 +173,7 @@ struct ReplicaStreamTests {
         #expect(result == "deep\nit's $(id).bin\n1\n1\na b\nback\nerrors\nusers\n", "\(result)")
     }
 
-    /// Commands in containers of their own, of which nothing is left.
+    /// Runs commands in one-off containers, which must be removed afterwards.
     private func ownContainers(_ first: Node, _ second: Node, _ image: String) async throws {
         let failed = try await first.run("run", image, "--", "sh", "-c", "hostname; exit 5")
         #expect(failed.status == 5 && failed.output.contains(/^run-[0-9a-f]+\.busybox\./), "\(failed)")
@@ -187,7 +188,7 @@ struct ReplicaStreamTests {
             "echo $A; wget -q -O - http://main:8080/passwd | grep -c ^root:"
         )
         #expect(like.status == 0 && like.output == "b\n1\n", "\(like)")
-        // A port of this machine, to a container of the other node.
+        // Forward a local port to a container on the other node.
         let served =
             "\(first.client) run -p 0:8000 --node \(second.name) \(image) -- httpd -f -p 8000 -h /etc 2> \(first.directory)/run & "
             + "trap \"kill $!\" EXIT; until grep -q leads \(first.directory)/run; do sleep 0.1; done; "
@@ -214,6 +215,6 @@ struct ReplicaStreamTests {
 }
 
 extension StellarCluster.Node {
-    /// `sctl` for this node, for a shell.
+    /// The shell command that runs `sctl` against this node.
     var client: String { "\(BuiltProduct.path("sctl")) --addr \(socket)" }
 }

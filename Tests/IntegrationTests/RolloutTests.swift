@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-/// New versions of an app, on real containers.
+/// Tests rolling updates with real containers.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct RolloutTests {
     private func app(
@@ -32,7 +32,7 @@ struct RolloutTests {
         return versions
     }
 
-    @Test func aVersionThatEndsIsRolledBack() async throws {
+    @Test func crashingVersionIsRolledBack() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
@@ -51,12 +51,12 @@ struct RolloutTests {
                 #expect(try await versions(cluster) == before)
             }
             let text = try await cluster.nodes[1].sctl("apps", "inspect", "shop")
-            #expect(text.contains("Rolled back: shop.web.2 does not work") && !text.contains("Rollout:"), "\(text)")
+            #expect(text.contains("Rolled back: shop.web.2 failed") && !text.contains("Rollout:"), "\(text)")
             #expect(try await node.run("apps", "rollout", "undo", "shop").status == 7)
         }
     }
 
-    @Test func aRolloutGoesOnWhenItsDriverIsKilled() async throws {
+    @Test func rolloutContinuesWhenCoordinatingDaemonIsKilled() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
@@ -70,9 +70,10 @@ struct RolloutTests {
             }
             first.kill()
             _ = try await created
-            // Its containers run on. The other node changes its own replicas, and then has the rest wait for the first node.
+            // The killed node's containers keep running. The other node updates its own replicas, and leaves the rest
+            // pending until the first node returns.
             try await eventually("the other node has completed it", within: .seconds(90)) {
-                try await second.sctl("apps", "rollout", "status", "shop").contains("no rollout of shop") ? true : nil
+                try await second.sctl("apps", "rollout", "status", "shop").contains("shop has no rolling") ? true : nil
             }
             try await first.start()
             try await eventually("all have the new version", within: .seconds(60)) {

@@ -3,10 +3,11 @@ import StellarCore
 import StellarTestKit
 import Testing
 
-/// `apps create` accepts the output of `apps inspect` (defect D18 of the original): the app is the same in every field.
+/// `apps create` accepts the output of `apps inspect` and recreates an identical app (defect D18 in the original
+/// Stellar).
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct RoundTripTests {
-    /// Every field of the app file with a value that is not its default.
+    /// An app file that sets every field to a non-default value.
     private static func app(_ image: String, _ directory: String) -> String {
         """
         {"name": "round", "labels": ["env=prod", "region=us-east"], "services": [

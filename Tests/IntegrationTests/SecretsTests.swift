@@ -109,7 +109,8 @@ struct SecretsTests {
             try await home.sctl("secrets", "generate", "late.pw")
             #expect(try await home.sctl("exec", "late", "--", "cat", "/run/secrets/pw").count == 32)
 
-            #expect(try await home.run("rollback", "shop").errors.contains("secret pw returns to its earlier value"))
+            let warnings = try await home.run("rollback", "shop").errors
+            #expect(warnings.contains("secret pw is rolled back to its earlier value"))
             for app in ["shop", "late"] { try await home.sctl("rm", app) }
             #expect(try FileManager.default.contentsOfDirectory(atPath: "\(home.stateDirectory)/secrets") == [])
         }

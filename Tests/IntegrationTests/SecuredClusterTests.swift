@@ -2,13 +2,13 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Who gets into a cluster that was started as the README says, with built daemons on hosts of their own.
+/// Tests access to a cluster with the default security settings, using real daemons on separate hosts.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(10)))
 struct SecuredClusterTests {
     /// The exit code of sctl for a refused call.
     private static let refused: Int32 = 8
 
-    @Test func strangersAndOtherUsersGetNothing() async throws {
+    @Test func unauthenticatedClientsAndOtherUsersAreDenied() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, stranger) = (cluster.nodes[0], cluster.nodes[2])
             for node in cluster.nodes.dropLast() {
@@ -30,13 +30,13 @@ struct SecuredClusterTests {
             #expect(try await first.inside(dualStack).status == 0)
             let nobody = ["setpriv", "--reuid=65534", "--clear-groups"]
             #expect(try await first.inside(nobody + dualStack).status == Self.refused)
-            // The keys of the cluster are for root alone, and encrypt gossip.
+            // The cluster's keys are readable only by root, and gossip is encrypted.
             #expect(try await first.sctl("cluster", "keys", "list").contains("AES-256"))
         }
     }
 
-    /// `games` is a group of Debian without users; one user with it, and one without.
-    @Test func usersOfTheAdminGroupNeedNoRoot() async throws {
+    /// Uses `games`, a Debian group with no members. One user runs with that group and one without.
+    @Test func adminGroupMembersDoNotNeedRoot() async throws {
         try await StellarCluster.with(1) { cluster in
             let node = cluster.nodes[0]
             node.flags = ["--admin-group", "no-such-group"]
@@ -45,7 +45,7 @@ struct SecuredClusterTests {
             #expect(node.logs("groupadd no-such-group"))
             node.flags = ["--admin-group", "games"]
             try await node.start()
-            // The folders of tests are for root alone.
+            // Test directories are accessible only to root.
             try await ChildProcess.check("chmod", ["a+x", node.directory, "\(node.directory)/.."])
             for address in ["\(node.address):9000", node.socket] {
                 let nodes = [BuiltProduct.path("sctl"), "--addr", address, "cluster", "nodes"]
@@ -65,7 +65,7 @@ struct SecuredClusterTests {
         }
     }
 
-    @Test func aHostIsAdmittedByItsCodeOrAToken() async throws {
+    @Test func nodeIsAdmittedByCodeOrToken() async throws {
         try await StellarCluster.with(4) { cluster in
             let (first, second, third, fourth) = (
                 cluster.nodes[0], cluster.nodes[1], cluster.nodes[2], cluster.nodes[3]
@@ -77,7 +77,7 @@ struct SecuredClusterTests {
                     try await first.sctl("cluster", "admission").contains("closed") == isClosed ? true : nil
                 }
             }
-            // The first 15 minutes pass. A clock that goes back opens nothing.
+            // The window closes after 15 minutes, and setting the clock back does not reopen it.
             for (seconds, isClosed) in [(0, false), (901, true), (-3600, true), (0, false)] {
                 try await first.shiftClock(by: .seconds(seconds))
                 try await window(isClosed: isClosed)
@@ -104,7 +104,7 @@ struct SecuredClusterTests {
             }
             try await second.responds()
 
-            // From any node; for one host.
+            // Any node can create a token, and each token admits one node.
             let token = String(try await second.sctl("cluster", "token", "create").dropLast())
             third.flags = ["--peer", second.address, "--join", token]
             try await third.start()
@@ -112,7 +112,7 @@ struct SecuredClusterTests {
             try fourth.launch()
             let status = try await eventually("the token is used up") { fourth.daemon?.status }
             #expect(status == 78 && fourth.logs("token"), "\(fourth.tailOfLog())")
-            // It may wait like any other; a new window lets it in.
+            // The node waits for approval like any other, and joins when a new window opens.
             fourth.flags = ["--peer", first.address]
             try fourth.launch()
             try await eventually("the host waits again") { fourth.logs("waiting to be admitted") ? true : nil }
@@ -120,11 +120,11 @@ struct SecuredClusterTests {
             try await fourth.responds()
             try await cluster.seeEachOther()
             let events = try await first.sctl("events")
-            #expect(events.contains("admitted the node \(third.name) at \(third.address): token"), "\(events)")
+            #expect(events.contains("admitted node \(third.name) at \(third.address): token"), "\(events)")
         }
     }
 
-    @Test func aLoginWorksUntilItIsRevoked() async throws {
+    @Test func loginWorksUntilRevoked() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, laptop) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             try await first.start()
@@ -132,7 +132,7 @@ struct SecuredClusterTests {
             try await second.start()
             let home = ["env", "HOME=\(laptop.directory)", "XDG_CONFIG_HOME="]
             func sctl(_ arguments: String...) async throws -> ChildProcess.Result {
-                // A daemon of this machine would count more than the login.
+                // Hide any daemon on this machine, because sctl would prefer it to the login.
                 let hidden = [
                     "unshare", "--mount", "sh", "-c",
                     "mkdir -p /run/stellar && mount -t tmpfs none /run/stellar && exec \"$@\"", "-",
@@ -145,7 +145,7 @@ struct SecuredClusterTests {
             #expect(login.status == 0, "\(login)")
             #expect(try await sctl("cluster", "nodes").output.contains(second.name))
             #expect(try await sctl("cluster", "keys", "add", String(repeating: "1c", count: 32)).status == Self.refused)
-            // The other node serves it as well.
+            // The other node accepts the login too.
             await first.stop()
             #expect(try await sctl("apps", "list").status == 0)
             try await second.sctl("cluster", "access", "revoke", "alice")
@@ -153,7 +153,7 @@ struct SecuredClusterTests {
         }
     }
 
-    @Test func aNodeThatMissedANewKeyComesBackAndARemovedOneDoesNot() async throws {
+    @Test func offlineNodeRejoinsAfterKeyRotationButRemovedNodeCannot() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -175,7 +175,7 @@ struct SecuredClusterTests {
                 try await third.inside(call + files).status == Self.refused ? true : nil
             }
             #expect(try await second.listed().map(\.node.id).sorted() == [first.name, second.name])
-            // It has the certificate, the old gossip key, and the addresses.
+            // The removed node still has its certificate, the old gossip key, and its peers' addresses.
             await third.stop()
             try await third.start()
             try await Task.sleep(for: .seconds(12))
@@ -191,8 +191,8 @@ struct SecuredClusterTests {
         }
     }
 
-    /// A copy of a node's files, the authority's key among them, is worth nothing afterwards.
-    @Test func aNewAuthorityEndsAllOtherCertificates() async throws {
+    /// A stolen copy of a node's files, including the CA key, is useless after a rotation.
+    @Test func caRotationInvalidatesOldCertificates() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -226,8 +226,8 @@ struct SecuredClusterTests {
         }
     }
 
-    /// After a theft, nobody waits until `cluster remove` has forgotten the node.
-    @Test func aRemovedNodeDelaysNoRotation() async throws {
+    /// After a theft, the operator must be able to rotate without waiting for `cluster remove` to forget the node.
+    @Test func removedNodeDoesNotDelayRotation() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let (first, stolen) = (cluster.nodes[0], cluster.nodes[2])
@@ -248,8 +248,8 @@ struct SecuredClusterTests {
         }
     }
 
-    /// It would go on trusting the old authority.
-    @Test func noHostIsAdmittedDuringARotation() async throws {
+    /// A node that joined during a rotation would keep trusting the old CA.
+    @Test func noNodeIsAdmittedDuringRotation() async throws {
         try await StellarCluster.with(2) { cluster in
             let (first, host) = (cluster.nodes[0], cluster.nodes[1])
             try await first.start()
@@ -259,13 +259,13 @@ struct SecuredClusterTests {
             let old = try authorities(first)
             async let rotation = first.run("cluster", "rotate")
             try await eventually("there are two authorities") { try authorities(first) != old ? true : nil }
-            // The rotation is broken off.
+            // Interrupt the rotation.
             first.kill()
             _ = try await rotation
             try await first.start()
             host.flags = ["--peer", first.address]
             try host.launch()
-            try await eventually("the host waits") { host.logs("changing its authority") ? true : nil }
+            try await eventually("the host waits") { host.logs("rotating its CA") ? true : nil }
             try await first.sctl("cluster", "rotate")
             #expect(try await first.sctl("cluster", "admission").contains("closed"))
             try await first.sctl("cluster", "admission", "open", "5m")
@@ -274,19 +274,19 @@ struct SecuredClusterTests {
         }
     }
 
-    /// As a cluster of a version before this one.
-    @Test func anOpenClusterTurnsIntoASecuredOne() async throws {
+    /// Starts from an insecure cluster, as earlier versions created.
+    @Test func insecureClusterCanBeSecured() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form(["--insecure"])
             let first = cluster.nodes[0]
             #expect(try await first.run("cluster", "secure").errors.contains("--insecure"))
-            // A token does not make a node of an open cluster a secured one.
+            // A join token does not secure a node of an insecure cluster.
             await first.stop()
             let flags = first.flags
             first.flags = ["--peer", cluster.nodes[1].address, "--join", "stl1-token"]
             try first.launch()
             #expect(try await eventually("it ends") { first.daemon?.status } == 78)
-            #expect(first.logs("has the data of an open cluster"))
+            #expect(first.logs("contains the data of an unsecured cluster"))
             first.flags = flags
             for node in cluster.nodes {
                 await node.stop()

@@ -19,7 +19,7 @@ struct ServiceAddressTests {
         """
     }
 
-    @Test func aNameThatIsResolvedOnceSurvivesDeploysAndDaemonRestarts() async throws {
+    @Test func serviceAddressSurvivesDeploysAndDaemonRestarts() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let (image, first) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
             try await cluster.form()
@@ -106,7 +106,7 @@ struct ServiceAddressTests {
         }
     }
 
-    @Test func aReplicaReachesItselfByItsServiceNameBeforeItIsHealthy() async throws {
+    @Test func replicaReachesItselfByServiceNameBeforeHealthy() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("webapp", WebApp.image()), cluster.nodes[0])
             try await node.start()

@@ -5,7 +5,7 @@ import Testing
 /// The systemd unit in `Packaging/`.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct ServiceUnitTests {
-    @Test func systemdRatesItOK() async throws {
+    @Test func unitPassesSystemdSecurityAnalysis() async throws {
         let path = #filePath.replacing(
             "Tests/IntegrationTests/ServiceUnitTests.swift",
             with: "Packaging/stellar.service"
@@ -14,8 +14,8 @@ struct ServiceUnitTests {
         #expect(rating.split(separator: "\n").last?.contains(" OK") == true, "\(rating)")
     }
 
-    /// As systemd does it: the host's mounts are shared, and the daemon's follow them.
-    @Test func aDaemonWithMountsOfItsOwnRunsContainersAndLeavesNothing() async throws {
+    /// Sets up mounts as systemd does: the host's mounts are shared, and propagate into the daemon's namespace.
+    @Test func daemonInMountNamespaceRunsContainersWithoutLeaks() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
             let (home, state) = ("\(cluster.directory)/home", node.stateDirectory)

@@ -1,10 +1,10 @@
 import FoundationEssentials
 import StellarTestKit
 
-/// Images that behave like well-known ones: the same users, entrypoints, folders and ports. Where those store data, these use a
-/// redis, and their programs are scripts.
+/// Stand-ins for popular images, with the same users, entrypoints, directories and ports. Their programs are shell
+/// scripts, and they store data in Redis.
 enum StandInImages {
-    /// `ask HOST PORT COMMAND` talks to a redis, `get HOST PORT PATH` requests a page.
+    /// Shell functions: `ask HOST PORT COMMAND` sends a Redis command, and `get HOST PORT PATH` requests a page.
     static let functions = #"""
         ask() { printf '%s\r\nQUIT\r\n' "$3" | nc "$1" "$2" | tr -d '\r'; }
         get() { printf 'GET %s HTTP/1.0\r\n\r\n' "$3" | nc "$1" "$2" | sed '1,/^\r*$/d'; }
@@ -14,13 +14,13 @@ enum StandInImages {
         .init(path, .text("#!/bin/sh\n\(functions)\n\(text)\n"))
     }
 
-    /// A page that httpd answers with the output of a script.
+    /// A CGI script whose output httpd serves as a page.
     static func page(_ path: String, _ text: String) -> ImageBuilder.Entry {
         script("\(path)", #"printf 'Content-Type: text/plain\r\n\r\n'"# + "\n\(text)")
     }
 
-    /// As postgres: its entrypoint begins as root, makes its folders, and goes on as its user; the server keeps its socket in
-    /// /var/run and its data in a folder of the node.
+    /// A stand-in for postgres. The entrypoint starts as root, creates its directories, and switches to its own user.
+    /// The server keeps its socket in /var/run and its data in a directory on the node.
     static func postgres() async throws -> ImageBuilder {
         var builder = try await ImageBuilder.busybox(
             further: [
@@ -62,7 +62,8 @@ enum StandInImages {
         return builder
     }
 
-    /// As immich's server: root, with its photos in /data. It ends if there is no database for some time.
+    /// A stand-in for the Immich server. It runs as root, stores photos in /data, and exits if the database stays
+    /// unreachable.
     static func immichServer() async throws -> ImageBuilder {
         var builder = try await ImageBuilder.busybox(
             further: [
@@ -109,8 +110,8 @@ enum StandInImages {
         return builder
     }
 
-    /// As mastodon's: a user without root, an init as the entrypoint, and one image for server, worker and migration. /mastodon
-    /// is a link to the program's folder.
+    /// A stand-in for Mastodon: a non-root user, an init process as the entrypoint, and one image for the server,
+    /// worker and migration. /mastodon is a symlink to the application directory.
     static func mastodon() async throws -> ImageBuilder {
         var builder = try await ImageBuilder.busybox(
             further: [
@@ -164,7 +165,7 @@ enum StandInImages {
     /// This machine's redis with its libraries.
     private static func redis() async throws -> [ImageBuilder.Entry] { try await programs(["/usr/bin/redis-server"]) }
 
-    /// Programs of this machine with their libraries.
+    /// Layer entries for binaries from this machine and their shared libraries.
     static func programs(_ programs: [String]) async throws -> [ImageBuilder.Entry] {
         let libraries = try await ChildProcess.check("ldd", programs).split(whereSeparator: \.isWhitespace)
         let paths = Set(libraries.filter { $0.hasPrefix("/") && !$0.hasSuffix(":") }.map(String.init) + programs)

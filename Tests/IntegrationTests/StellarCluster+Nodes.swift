@@ -48,9 +48,9 @@ extension StellarCluster.Node {
         }
     }
 
-    /// The page that this node's proxy returns, whatever its certificate, without white space at its end.
+    /// Requests a page from this node's proxy without verifying its certificate. Trims trailing whitespace.
     ///
-    /// - Parameter options: of curl.
+    /// - Parameter options: Additional curl options.
     func request(_ url: String, _ options: String...) async throws -> String {
         let command = ["curl", "-s", "-k", "-L", "-m", "20", "--connect-to", "::127.0.0.1", url] + options
         let arguments = Array(wrapper.dropFirst()) + command
@@ -58,12 +58,12 @@ extension StellarCluster.Node {
         return String(page.reversed().drop(while: \.isWhitespace).reversed())
     }
 
-    /// Whether a line of the daemon's log has all these texts.
+    /// Whether one line of the daemon's log contains all of these strings.
     func logs(_ texts: String...) -> Bool {
         logged().split(separator: "\n").contains { line in texts.allSatisfy { line.contains($0) } }
     }
 
-    /// The routes of the daemon in the kernel.
+    /// The kernel routes that the daemon installed.
     func routes() async throws -> [String] {
         try await inside("ip", "-4", "route", "show", "proto", "83").output.split(separator: "\n").map(String.init)
     }
@@ -87,7 +87,7 @@ extension StellarCluster {
         try await seeEachOther()
     }
 
-    /// Waits until every node lists every node as alive, with a response of that node.
+    /// Waits until every node lists every node as alive and responding.
     func seeEachOther() async throws {
         for node in nodes {
             try await eventually(

@@ -9,11 +9,11 @@ extension StellarHost {
         var message: String
     }
 
-    /// Runs a daemon that must end by itself, beside the daemon of this host.
+    /// Runs a second daemon on this host, which is expected to exit by itself.
     ///
     /// - Parameters:
-    ///   - flags: override those of ``start()``.
-    ///   - wrapper: a program with arguments that runs the daemon.
+    ///   - flags: Flags that override those of ``start()``.
+    ///   - wrapper: A command prefix that runs the daemon.
     func refusal(_ flags: [String], in wrapper: [String] = []) async throws -> Refusal {
         let log = "\(directory)/refusal.log"
         try TemporaryDirectory.write([], to: log)
@@ -66,7 +66,7 @@ extension StellarHost {
         }
     }
 
-    /// The process of a container, as `ctr` shows it; empty without one.
+    /// The PID of a container according to `ctr`, or an empty string if it has no process.
     func pid(_ id: String) async throws -> String {
         let tasks = try await containerd.ctr("tasks", "ls")
         let line = tasks.split(separator: "\n").first { $0.hasPrefix("\(id) ") }

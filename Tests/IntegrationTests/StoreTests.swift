@@ -1,10 +1,10 @@
 import StellarTestKit
 import Testing
 
-/// The replicated store between real daemons: all nodes get all writes.
+/// Checks that the store replicates every write to every node, using real daemons.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(30)))
 struct StoreTests {
-    /// Waits until a node lists a record with exactly this address; nil: no record.
+    /// Waits until a node lists a record with exactly this address, or no record if `address` is nil.
     private func lists(_ node: StellarCluster.Node, _ name: String, _ address: String?) async throws {
         try await eventually(
             "\(node.name) has \(name) as \(address ?? "nothing")",
@@ -25,7 +25,8 @@ struct StoreTests {
             try await nodes[0].sctl("nameserver", "create", "a.example", "10.0.0.1")
             for node in nodes { try await lists(node, "a.example", "10.0.0.1") }
 
-            // A node that is killed right after its response has the write; the others get it when it returns.
+            // A write survives if its node is killed right after responding. The others receive it when the node
+            // returns.
             try await nodes[1].sctl("nameserver", "create", "b.example", "10.0.0.2")
             nodes[1].kill()
             try await nodes[2].sctl("nameserver", "create", "c.example", "10.0.0.3")
@@ -42,7 +43,7 @@ struct StoreTests {
             try await nodes[2].start()
             for node in nodes { try await lists(node, "a.example", nil) }
 
-            // All nodes at once, in another order.
+            // Kill all nodes at once, and restart them in reverse order.
             for node in nodes { node.kill() }
             for node in nodes.reversed() { try await node.start() }
             for node in nodes {
@@ -52,7 +53,7 @@ struct StoreTests {
         }
     }
 
-    @Test func bothSidesOfASplitWriteAndConverge() async throws {
+    @Test func bothSidesOfPartitionWriteAndConverge() async throws {
         try await StellarCluster.with(2) { cluster in
             try await cluster.form()
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])

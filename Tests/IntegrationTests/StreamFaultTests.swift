@@ -1,10 +1,10 @@
 import StellarTestKit
 import Testing
 
-/// People end what would go on for ever.
+/// Checks that endless streams stop when the user interrupts them.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(10)))
 struct StreamFaultTests {
-    @Test func streamsEndWithTheirReader() async throws {
+    @Test func streamsCloseWhenReaderExits() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let script = "while :; do echo line; usleep 100000; done"
@@ -27,12 +27,12 @@ struct StreamFaultTests {
                 #expect(interrupted.status == 130, "\(stream): \(interrupted.status), \(interrupted.errors)")
                 #expect(interrupted.output.contains("\n"), "\(stream)")
             }
-            // Nothing of them goes on in the container: its shell, and perhaps what that is about to run.
+            // The commands are gone. Only the container's shell remains, and possibly its current child.
             try await eventually("the commands are gone") {
                 try await host.containerd.ctr("tasks", "ps", "talk.main.0").split(separator: "\n").count <= 3
                     ? true : nil
             }
-            // While its process is not there, a command says so at once.
+            // `exec` fails immediately if the replica is not running.
             try await host.sctl("apps", "stop", "talk")
             let stopped = try await host.run("exec", "talk", "--", "true")
             #expect(stopped.status != 0 && stopped.errors.contains("talk"), "\(stopped)")

@@ -4,10 +4,10 @@ import Testing
 /// Signals, slow readers and sleeping laptops in the middle of a stream.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct StreamInterruptionTests {
-    /// Runs a script in which `$sctl` is a client, and `has TEXT FILE` waits until a file has a text.
+    /// Runs a script in which `$sctl` is the client, and `has TEXT FILE` waits until FILE contains TEXT.
     private typealias Shell = (String) async throws -> String
 
-    @Test func streamsAreWholeOrEndAsPeopleSay() async throws {
+    @Test func streamsHandleSignalsSlowReadersAndInterruptions() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let script = "httpd -p 80 -h /data; i=0; while :; do echo $((i += 1)); usleep 100000; done"
@@ -24,11 +24,11 @@ struct StreamInterruptionTests {
                 try await ChildProcess.run("timeout", ["240", "bash", "-c", "\(start)\n\($0)"]).output
             }
             try await signalsReachTheCommand(shell)
-            try await aSlowReaderGetsEverything(shell)
-            try await aSleepingClientLosesNothing(shell)
-            try await transfersThatAreBrokenOffChangeNothing(shell)
+            try await slowReaderReceivesAllOutput(shell)
+            try await suspendedClientLosesNoOutput(shell)
+            try await interruptedTransfersChangeNothing(shell)
 
-            // Between two runs of a replica that crashes, a command fails at once.
+            // `exec` fails immediately while a crashing replica is between restarts.
             _ = try await host.run(
                 "apps",
                 "create",
@@ -61,8 +61,8 @@ struct StreamInterruptionTests {
         #expect(try await shell(resized) == "3\n")
     }
 
-    /// The command ends while its last bytes are still in its pipe, as all buffers behind that are full.
-    private func aSlowReaderGetsEverything(_ shell: Shell) async throws {
+    /// The command exits while its last bytes are still in its pipe, because all downstream buffers are full.
+    private func slowReaderReceivesAllOutput(_ shell: Shell) async throws {
         let script = #"""
             $sctl exec talk -- sh -c 'timeout -s INT 2 sh -c "while head -c 4096 /dev/zero; do echo >> /tmp/blocks; done"' |
                 { sleep 6; wc -c; }
@@ -73,8 +73,8 @@ struct StreamInterruptionTests {
         #expect(numbers[0] >= numbers[1] * 4096 && numbers[1] > 0)
     }
 
-    /// A closed lid: the client neither reads nor closes its connection.
-    private func aSleepingClientLosesNothing(_ shell: Shell) async throws {
+    /// Simulates a sleeping laptop: the client neither reads nor closes its connection.
+    private func suspendedClientLosesNoOutput(_ shell: Shell) async throws {
         let script = #"""
             $sctl logs -f talk.main.0 > log & all=$!
             $sctl exec talk -- sh -c 'echo up; sleep 2; echo done' > command & all+=" $!"
@@ -87,7 +87,7 @@ struct StreamInterruptionTests {
             """#
         #expect(try await shell(script) == "whole\n20000000\n130\n")
         guard Soak.minutes != nil else { return }
-        // After minutes the daemon gives up on the client, and ends its command.
+        // After a few minutes, the daemon gives up on the client and kills its command.
         let asleep = #"""
             $sctl exec talk -- sh -c 'echo up; exec sleep 4321' > out & has up out; kill -STOP $!
             while $sctl exec talk -- ps | grep -q 4321; do sleep 2; done; echo ended
@@ -95,7 +95,7 @@ struct StreamInterruptionTests {
         #expect(try await shell(asleep) == "ended\n")
     }
 
-    private func transfersThatAreBrokenOffChangeNothing(_ shell: Shell) async throws {
+    private func interruptedTransfersChangeNothing(_ shell: Shell) async throws {
         let script = #"""
             $sctl volumes backup talk.data | head -c 3000000 > part; wc -c < part
             $sctl volumes create other.data > /dev/null; mkfifo pipe; $sctl volumes restore other.data < pipe &

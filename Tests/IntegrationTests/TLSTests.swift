@@ -3,10 +3,10 @@ import Glibc
 import StellarTestKit
 import Testing
 
-/// The built daemon and `sctl` with real certificates: connections that work, and errors with reason and fix.
+/// Tests the daemon and `sctl` with real certificates. Failed connections must report the cause and the fix.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
 struct TLSTests {
-    /// An authority and its certificates, in the host's folder.
+    /// A CA and its certificates, stored in the host's directory.
     private struct Certificates {
         var authority: TestAuthority
         var server: TestAuthority.Issued
@@ -23,7 +23,7 @@ struct TLSTests {
         var identity: [String] { ["--cert", client.certificate, "--key", client.key] }
     }
 
-    /// `sctl` must fail with this status and one line, which names the daemon and has all `parts`.
+    /// Expects `sctl` to fail with this status and a one-line error that names the daemon and contains all `parts`.
     private func expect(
         _ host: StellarHost,
         _ options: [String],
@@ -52,7 +52,7 @@ struct TLSTests {
             let certificates = try await Certificates(host)
             host.flags = certificates.serverFlags
             try await host.start()
-            // An authority by --ca, by --cert alone as in the original, and none.
+            // Trust the CA with --ca, trust it with only --cert as in the original Stellar, or skip verification.
             for options in [
                 certificates.trust, ["--cert", certificates.authority.certificate], ["--skip-verify"],
                 certificates.identity + certificates.trust,
@@ -64,9 +64,9 @@ struct TLSTests {
             let untrusted = ["127.0.0.1", "CN=Test authority ca", "--ca FILE", "--cert FILE"]
             let other = try await TestAuthority(directory: host.directory, name: "other")
             try await expect(host, ["--ca", other.certificate], untrusted, status: 5)
-            // The system's roots do not have the authority.
+            // The CA is not in the system trust store.
             try await expect(host, certificates.identity, untrusted, status: 5)
-            try await expect(host, [], ["TLS", "--ca FILE", "unix socket"], status: 5)
+            try await expect(host, [], ["TLS", "--ca FILE", "Unix socket"], status: 5)
             try await expect(host, ["--ca", "/none.pem"], ["/none.pem", "No such file or directory"], status: 1)
         }
     }
@@ -101,7 +101,7 @@ struct TLSTests {
         }
     }
 
-    @Test func badServerCertificatesAreNamed() async throws {
+    @Test func invalidServerCertificatesAreReported() async throws {
         try await StellarHost.with(start: false) { host in
             let certificates = try await Certificates(host)
             let expired = try await certificates.authority.issue(
@@ -144,7 +144,7 @@ struct TLSTests {
         }
     }
 
-    @Test func aDaemonWithoutTLSIsNamed() async throws {
+    @Test func daemonWithoutTLSIsReported() async throws {
         try await StellarHost.with(start: false) { host in
             host.flags = ["--insecure"]
             try await host.start()
@@ -195,7 +195,7 @@ struct TLSTests {
                 try await run(host, new.trust).status == 0 ? true : nil
             }
             #expect(try await run(host, old.trust).status == 5)
-            // It is the same process.
+            // The daemon was not restarted.
             #expect(daemon.status == nil)
         }
     }

@@ -1,36 +1,29 @@
 import StellarTestKit
 import Testing
 
-/// The commands of the guides work in their order, and print what the guides show.
-@Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
+/// Runs the pages in which the reader switches a node off.
+@Suite(
+    .requires(.root, .netns, .containerd, .cni, .registry, .busybox, .caddy, .pebble, .postgres, .shop, .buildah),
+    .timeLimit(.minutes(20))
+)
 struct TutorialTests {
-    @Test(.requires(.redis)) func everyCommandOfTheTutorialWorks() async throws {
-        let guide = try Guide("Tutorial.md")
-        try #require(guide.steps.count > 15 && guide.appFile.contains("shop"))
-        try await StellarCluster.with(3, containerd: .each) { cluster in
-            try await cluster.pushRedis()
-            _ = try await cluster.push("library/busybox", .busybox())
-            try await cluster.form()
-            try await cluster.haveRoutes()
-            try await guide.run(guide.steps, on: cluster.nodes[0])
-        }
-    }
-
-    @Test(.requires(.postgres)) func everyCommandOfTheDatabaseGuideWorks() async throws {
-        let guide = try Guide("Database.md")
-        let death = try #require(guide.steps.firstIndex { $0.section == "Recover from a dead node" })
-        let comeback = try #require(guide.steps.firstIndex { $0.section == "If the node comes back" })
-        try await StellarCluster.with(3, containerd: .each) { cluster in
-            _ = try await cluster.push("library/postgres", tag: "17", PostgresImage.builder())
-            try await cluster.form()
-            let (node, victim) = (cluster.nodes[0], cluster.nodes[1])
-            try await guide.run(guide.steps[..<death], on: node)
+    @Test(arguments: [
+        ("Docs/GettingStarted.md", "Survive a node failure", "Bring the node back"),
+        ("Docs/Guides/Databases.md", "Recover from a failed node", "If the node comes back"),
+    ])
+    func commandsWork(page: String, failure: String, recovery: String) async throws {
+        let guide = try Guide(page)
+        let powerOff = try guide.start(of: failure)
+        let powerOn = try guide.start(of: recovery)
+        try await GuideLab.with([guide]) { lab in
+            let victim = lab.cluster.nodes[1]
+            try await lab.run(guide.steps[..<powerOff], of: guide)
             try await victim.losePower()
-            try await node.sees([(victim, "dead")])
-            try await guide.run(guide.steps[death..<comeback], on: node)
+            try await lab.cluster.nodes[0].sees([(victim, "dead")])
+            try await lab.run(guide.steps[powerOff..<powerOn], of: guide)
             try await victim.boot()
-            try await cluster.seeEachOther()
-            try await guide.run(guide.steps[comeback...], on: node)
+            try await lab.cluster.seeEachOther()
+            try await lab.run(guide.steps[powerOn...], of: guide)
         }
     }
 }

@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Data that outlives containers, and goes along when its replica moves.
+/// Checks that volume data outlives containers and moves with its replica.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(20)))
 struct VolumeTests {
     private func app(_ image: String, _ change: String, volumes: String = #""data:/data""#) -> String {
@@ -13,7 +13,7 @@ struct VolumeTests {
         """#
     }
 
-    @Test func dataOutlivesContainersAndMoves() async throws {
+    @Test func dataSurvivesContainerReplacementAndMoves() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
@@ -24,7 +24,7 @@ struct VolumeTests {
             // The data stays on its node through an update, a delete and another create.
             try await second.sctl("apps", "create", "-f", second.file("shop.json", app(image, "two")))
             let plan = try await first.sctl("apps", "delete", "shop", "--dry-run")
-            #expect(plan.contains("volume shop.data stays, unused"), "\(plan)")
+            #expect(plan.contains("keeps unused volume shop.data"), "\(plan)")
             try await first.sctl("apps", "delete", "shop")
             #expect(try await first.sctl("volumes", "list").contains("unused"))
             try await second.sctl("apps", "create", "-f", second.file("shop.json", app(image, "three")))
@@ -61,9 +61,9 @@ struct VolumeTests {
         #expect(try await ChildProcess.check("bash", ["-c", "\(restore) || echo refused"]).contains("refused"))
         try await there.sctl("exec", "shop.main", "--", "rm", "/data/log")
         try await here.sctl("apps", "stop", "shop")
-        // It is only stopped: nothing of it is deleted.
+        // The service is only stopped, so none of its volumes are pruned.
         #expect(try await there.sctl("volumes", "prune", "--yes").isEmpty)
-        // A command beside the service has its volume, too; and an archive that is cut off replaces nothing.
+        // `sctl run` mounts the service's volume too. Restoring a truncated archive must not replace any data.
         let beside = """
             \(here.client) run shop.main -- sh -c 'ls /data; sleep 5' > \(here.directory)/ls & until grep -q big \(here.directory)/ls
             do sleep 0.1; done; \(restore) || echo refused; wait; head -c 4096 \(archive) > \(archive).part
@@ -115,7 +115,7 @@ struct VolumeTests {
     }
 
     /// Two database servers on one data directory corrupt it. Each start of the service's command adds a line to the log.
-    @Test(arguments: [false, true]) func aServiceNeverRunsTwiceOnItsData(isBindMount: Bool) async throws {
+    @Test(arguments: [false, true]) func serviceNeverRunsTwiceOnSameData(isBindMount: Bool) async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             let mount = #""mounts": [{"source": "\#(host.directory)/srv", "destination": "/data", "create": true}]"#
@@ -151,12 +151,13 @@ struct VolumeTests {
         }
     }
 
-    /// Who has the whole volume can put a link to `/` in the place of a folder, between our check and the mount.
-    @Test func noCommandGetsAFolderThatAnotherContainerCanReplace() async throws {
+    /// A container with the whole volume could replace a subdirectory with a symlink to `/`, between our check and the
+    /// mount.
+    @Test func runCannotMountDirectoryThatAnotherContainerCanReplace() async throws {
         try await StellarHost.with { host in
             let image = try await host.push("busybox", .busybox())
             func file(_ volume: String) throws -> String {
-                // It ignores the stop signal, and ends when it gets a file.
+                // The process ignores the stop signal, and exits when `/end` exists.
                 let command = "mkdir /data/part; until [ -e /end ]; do sleep 0.1; done"
                 let text = #"""
                     {"name": "shop", "services": [{"name": "main", "image": "\#(image)", "stop_grace_period": "10m",
@@ -188,7 +189,7 @@ struct VolumeTests {
     }
 
     /// The app file does not mention volumes, which is how most users start.
-    @Test func anImageVolumeSurvivesUpdatesAndDeletes() async throws {
+    @Test func imageVolumeSurvivesUpdatesAndDeletes() async throws {
         try await StellarHost.with { host in
             var builder = try await ImageBuilder.busybox(further: [[.init("data/log", .text("image\n"), mode: 0o644)]])
             builder.volumes = ["/data"]

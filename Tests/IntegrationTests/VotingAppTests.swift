@@ -2,11 +2,11 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Docker's example application, with images that behave like its own: a web page for votes, a queue, a worker, a database, and
-/// a page with the result.
+/// Runs Docker's example voting app with stand-in images: a voting page, a queue, a worker, a database and a result
+/// page.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .redis), .timeLimit(.minutes(15)))
 struct VotingAppTests {
-    @Test func aVoteReachesTheResult() async throws {
+    @Test func voteAppearsOnResultPage() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let redis = try await cluster.pushRedis()
             let programs = try await cluster.push("voting", Self.programs())
@@ -26,7 +26,8 @@ struct VotingAppTests {
                 return shown == "cats 1\ndogs 2\n" ? true : nil
             }
 
-            // The database gave up root after it had made its folder, and serves more connections than the soft limit of open files.
+            // The database dropped root after creating its directory, and serves more connections than the soft limit
+            // on open files.
             let database = try await place(of: "db", in: cluster)
             let user = try await database.exec(
                 "voting.db.0",
@@ -51,15 +52,15 @@ struct VotingAppTests {
         var service: String
     }
 
-    /// The address of a page, from the host that runs it or any other.
+    /// The URL of a service's page, reachable from any host.
     private func page(of service: String, in cluster: StellarCluster) async throws -> String {
         "http://" + (try await place(of: service, in: cluster).address(of: "voting.\(service).0"))
             + "/cgi-bin/\(service)"
     }
 
-    /// They find the other services by their short names.
+    /// Builds the services' programs, which find each other by their short DNS names.
     ///
-    /// Images whose USER is a number without a name, as that of the unprivileged nginx, and whose server binds port 80.
+    /// As in the unprivileged nginx image, USER is a UID without a name, and the server binds port 80.
     private static func programs() async throws -> ImageBuilder {
         let scripts = [
             StandInImages.page(

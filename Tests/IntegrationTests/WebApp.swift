@@ -16,7 +16,7 @@ enum WebApp {
 }
 
 extension WebApp {
-    /// What the clients of ``load(_:socketsTo:from:during:)`` saw.
+    /// The results that the clients of ``load(_:socketsTo:from:during:)`` observed.
     struct Load: CustomStringConvertible {
         var requests: Int
         /// Requests that failed.

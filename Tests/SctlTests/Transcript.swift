@@ -2,7 +2,7 @@ import Synchronization
 
 @testable import StellarCLI
 
-/// A console that remembers what was written to it.
+/// A console that records its output.
 final class Transcript: Sendable {
     private struct Text {
         var out = ""

@@ -3,7 +3,7 @@ import Testing
 
 @testable import StellarGossip
 
-/// Every check can fail: each gets a cluster that violates its rule.
+/// Verifies that every check can fail, by giving each one a cluster that violates its rule.
 struct ChecksTests {
     private typealias Rule = SimulationChecks.Violation.Rule
 
@@ -40,7 +40,8 @@ struct ChecksTests {
         #expect(simulation.checks?.crashesNoticed == 7)
     }
 
-    /// Somebody without a key names hundreds of nodes that do not exist: a crash is noticed within the same bound.
+    /// An attacker without a key announces hundreds of fake nodes. A real crash must still be detected within the usual
+    /// bound.
     @Test func inventedNodesDelayNoDetection() {
         var simulation = Self.cluster()
         simulation.expectConvergence()
@@ -96,7 +97,7 @@ struct ChecksTests {
         #expect(Self.broken(simulation) == [.queueSize])
     }
 
-    @Test func incarnationOfANodeThatWasSetBack() {
+    @Test func detectsIncarnationGoingBackwards() {
         var simulation = Self.cluster()
         simulation.converges()
         let before = simulation.nodes[2].machine
@@ -151,7 +152,7 @@ struct ChecksTests {
         #expect(Self.broken(simulation).contains(.wakefulness))
     }
 
-    /// Without Rejoin a split of three minutes does not heal, as with memberlist.
+    /// Without Rejoin, a three-minute network partition never heals, as in memberlist.
     @Test func disagreement() {
         var simulation = Self.cluster(rejoins: false)
         simulation.converges()

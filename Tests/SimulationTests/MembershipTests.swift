@@ -38,7 +38,7 @@ struct MembershipTests {
     }
 
     @Test(arguments: [1, 120, 1800])
-    func splitOfAnyLengthHeals(seconds: Int) {
+    func partitionOfAnyLengthHeals(seconds: Int) {
         var simulation = Self.cluster(10, seed: 4)
         simulation.expectConvergence()
         for index in 0..<5 { simulation.network.groups[index] = 1 }

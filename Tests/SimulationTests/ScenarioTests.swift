@@ -1,8 +1,8 @@
 import StellarTestKit
 import Testing
 
-/// Runs determined by seeds: in every scenario the guarantees hold (``SimulationChecks``), and after the faults the
-/// views of all nodes become equal.
+/// Seeded simulations. In every scenario the guarantees must hold (``SimulationChecks``), and all nodes must converge
+/// after the faults end.
 struct ScenarioTests {
     private func hold(_ seed: UInt64) {
         let scenario = SimulationScenario(seed: seed)
@@ -27,7 +27,7 @@ struct ScenarioTests {
         #expect(SimulationScenario(seed: 3).run().trace != SimulationScenario(seed: 4).run().trace)
     }
 
-    /// Sets and dictionaries have another order in each process.
+    /// The iteration order of sets and dictionaries differs between processes.
     @Test func sameSeedGivesTheSameRunInAnotherProcess() async throws {
         let seeds = ["--seeds", "5,9,11"]
         let program = BuiltProduct.path("gossip-sim")

@@ -24,7 +24,7 @@ struct StoreChecksTests {
         Set(simulation.stores?.ledger.violations.map(\.rule) ?? [])
     }
 
-    /// Gives a node an input that no node sent.
+    /// Injects a forged input into a node.
     private static func forge(_ input: StoreInput, _ index: Int, _ simulation: inout GossipSimulation) {
         simulation.nodes[index].store?.waiting.append((input, nil))
         simulation.drainStore(index)

@@ -26,7 +26,7 @@ struct RequestCheckTests {
         return .with { $0.services = [service] }
     }
 
-    @Test func durationsBeyondTheirRangeAreNamed() throws {
+    @Test func rejectsOutOfRangeDurations() throws {
         func problem(seconds: Int64, nanos: Int32) throws -> String? {
             let request = ClusterConvergeRequest.with { ($0.limit.seconds, $0.limit.nanos) = (seconds, nanos) }
             return try self.problem(request, StellarMethods.Cluster.converge)
@@ -37,7 +37,7 @@ struct RequestCheckTests {
         #expect(try problem(seconds: 0, nanos: -999_999_999) == nil)
         let wrong: [(Int64, Int32)] = [(seconds + 1, 0), (.max, .max), (.min, 0), (0, 1_000_000_000), (1, -1), (-1, 1)]
         for (seconds, nanos) in wrong {
-            #expect(try problem(seconds: seconds, nanos: nanos)?.hasPrefix("limit: is no duration") == true)
+            #expect(try problem(seconds: seconds, nanos: nanos)?.hasPrefix("limit: invalid duration") == true)
         }
     }
 
@@ -54,14 +54,14 @@ struct RequestCheckTests {
     }
 
     /// The options of an SRV record are an Any with JSON.
-    @Test func anAnyOfAnotherFormIsAccepted() throws {
+    @Test func acceptsAnyWithUnknownType() throws {
         let options = Record.SRVOptions(service: "web", protocol: "tcp", priority: 0, weight: 0, port: 80)
         let record = NameserverRecord(Record(type: .srv, name: "a.internal", value: "b.internal", options: options))
         let method = RPCMethod("stellar.services.nameserver.v1.Nameserver", "Create")
         #expect(try problem(NameserverCreateRequest.with { $0.records = [record] }, method) == nil)
     }
 
-    @Test func theFieldsOfARequestAreLimited() throws {
+    @Test func rejectsRequestWithTooManyFields() throws {
         let service = RuntimeService.with { $0.labels = Array(repeating: "", count: 99) }
         let few = ApplicationCreateRequest.with { $0.services = Array(repeating: service, count: 100) }
         let many = ApplicationCreateRequest.with { $0.services = Array(repeating: service, count: 200) }
@@ -70,13 +70,13 @@ struct RequestCheckTests {
     }
 
     /// Two bytes each, and a kilobyte in memory.
-    @Test func theMessagesOfOneFieldAreLimited() throws {
+    @Test func rejectsTooManyRepeatedMessages() throws {
         let most = RequestCheck.maximumRepetitions
         func services(_ count: Int) -> ApplicationCreateRequest {
             .with { $0.services = Array(repeating: RuntimeService(), count: count) }
         }
         #expect(try problem(services(most)) == nil)
-        #expect(try problem(services(most + 1)) == "services: it has more than \(most) entries")
+        #expect(try problem(services(most + 1)) == "services: has more than \(most) entries")
     }
 
     @Test func invalidBytesAreRefusedAndUnknownMethodsAreNotChecked() throws {
@@ -93,7 +93,7 @@ struct RequestCheckTests {
     }
 
     /// The check keeps the path of each message: thousands of levels would cost it hundreds of megabytes.
-    @Test func messagesInsideOfEachOtherHaveALimit() throws {
+    @Test func rejectsDeeplyNestedMessages() throws {
         var endpoint = RuntimeEndpoint()
         for _ in 0..<RequestCheck.maximumDepth {
             endpoint = try .with { outer in

@@ -47,20 +47,20 @@ struct StellarEndpointTests {
         #expect(!tls.skipVerification)
     }
 
-    @Test("Certificate and key are the client's own, with the system's roots")
+    @Test("A certificate with a key is a client certificate, and the system's trust roots are used")
     func identity() throws {
         let tls = try #require(try endpoint(cert: "c.pem", key: "k.pem").tls)
         #expect(tls.trustRoots == .system)
         #expect(tls.identity == .init(certificateChainFile: "c.pem", privateKeyFile: "k.pem"))
     }
 
-    @Test("No verification works with and without a certificate")
+    @Test("Verification can be skipped with or without a client certificate")
     func skipVerify() throws {
         #expect(try endpoint(skipVerify: true).tls?.skipVerification == true)
         #expect(try endpoint(cert: "c", key: "k", skipVerify: true).tls?.skipVerification == true)
     }
 
-    @Test("Authorities go with a client's own certificate, not with half of one")
+    @Test("A CA file works with a client certificate, which requires its key")
     func authority() throws {
         #expect(try endpoint(cert: "c", key: "k", ca: "ca").tls?.trustRoots == .file("ca"))
         #expect(throws: StellarEndpointError.self) { try endpoint(cert: "c", ca: "ca") }

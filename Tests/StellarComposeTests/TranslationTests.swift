@@ -148,7 +148,7 @@ struct TranslationTests {
         ("services: {a: {image: x, volumes: ['v:/v']}}\nvolumes: {v: {name: shared}}", "cannot share it"),
         ("services: {a: {image: x, volumes: ['dta:/v']}}\nvolumes: {data: }", "check its spelling"),
     ])
-    func aMountThatBehavesDifferentlyIsAWarning(text: String, message: String) {
+    func warnsAboutMountThatBehavesDifferently(text: String, message: String) {
         let warnings = translate(text, files: ["a.json": "{}"]).messages(.warning)
         #expect(warnings.count == 1 && warnings[0].contains(message), "\(warnings)")
     }
@@ -204,19 +204,17 @@ struct TranslationTests {
         ("services: {a: {image: x, volumes: ['./Caddyfile:/Caddyfile']}}", "./Caddyfile does not exist"),
         ("name: \(String(repeating: "n", count: 60))\nservices: {web: {image: x}}", "shorter project name with -p"),
     ])
-    func aFileWhoseMeaningWouldChangeIsRefused(text: String, message: String) {
+    func rejectsFileThatWouldChangeMeaning(text: String, message: String) {
         #expect(
             translate(text).messages(.error).contains { $0.contains(message) },
             "\(translate(text).messages(.error))"
         )
     }
 
-    @Test func theGuideHasTheCurrentSupportTable() throws {
+    @Test func theReferenceHasTheCurrentSupportTable() throws {
         let root = URL(filePath: #filePath).appending(path: "../../..").standardized
-        let guide = String(decoding: try Data(contentsOf: root.appending(path: "Docs/Compose.md")), as: UTF8.self)
-        #expect(
-            guide.hasSuffix(ComposeKey.table),
-            "replace the table at the end of Docs/Compose.md with:\n\(ComposeKey.table)"
-        )
+        let data = try Data(contentsOf: root.appending(path: "Docs/Reference/ComposeKeys.md"))
+        let isCurrent = String(decoding: data, as: UTF8.self).hasSuffix(ComposeKey.table)
+        #expect(isCurrent, "run: make reference; the page must end with:\n\(ComposeKey.table)")
     }
 }

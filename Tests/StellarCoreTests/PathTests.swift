@@ -11,7 +11,7 @@ struct PathTests {
     @Test(arguments: [
         ("/a/b", "/a/", true), ("/a/\u{301}", "/a", true), ("a", "", true), ("/a", "/a", false), ("/ab", "/a", false),
     ])
-    func aPathIsBelowItsFolders(path: String, folder: String, isBelow: Bool) {
+    func detectsPathInsideDirectory(path: String, folder: String, isBelow: Bool) {
         #expect(path.isPath(below: folder) == isBelow)
     }
 }

@@ -28,7 +28,7 @@ struct AppFilesTests {
         try await nodes["n1"].apps.commands.run(command, files: [digest(version): content(version)]) { _ in }
     }
 
-    @Test func aDeployNeedsContentOfItsOwnApp() async throws {
+    @Test func deployCannotUseFileContentOfAnotherApp() async throws {
         try await FakeNodes.with { nodes in
             let node = try nodes["n1"]
             try await deploy(1, on: nodes)
@@ -37,7 +37,7 @@ struct AppFilesTests {
             let foreign = await #expect(throws: AppError.self) {
                 try await node.apps.create(app("other", with: .digest(digest(1)))) { _ in }
             }
-            #expect(foreign?.message.contains("no content with this digest") == true)
+            #expect(foreign?.message.contains("no stored content matches this digest") == true)
             let unresolved = await #expect(throws: AppError.self) {
                 try await node.apps.create(app(with: .source("/etc/shadow"))) { _ in }
             }

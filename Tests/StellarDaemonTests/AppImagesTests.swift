@@ -10,7 +10,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// The digests of an app's images: found out once by the node that takes a command, and the same on all nodes.
+/// Image digests are resolved once, by the node that accepts the command, and are the same on all nodes.
 @Suite struct AppImagesTests {
     private static let image = "docker.io/library/img:latest"
     private let app = App.sample("demo", [.sample("web", replicas: 3)])
@@ -25,13 +25,13 @@ import Testing
         }
     }
 
-    @Test func aTagThatWasPushedAgainIsDeployedByTheNextCreate() async throws {
+    @Test func deployPicksUpARepushedTag() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
             let first = "\(Self.image)@\(SimulatedHost.digest(Self.image))"
             #expect(try images(nodes) == [first])
             let pids = try nodes["n1"].host.pid("demo.web.0")
-            // Nothing new: nothing is replaced.
+            // The image is unchanged, so no replica is replaced.
             try await nodes["n1"].apps.create(app) { _ in }
             #expect(try nodes["n1"].host.pid("demo.web.0") == pids)
             try push(nodes)
@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    @Test func anotherTagOfTheSameImageReplacesNothing() async throws {
+    @Test func retaggedImageDoesNotReplaceReplicas() async throws {
         try await FakeNodes.with(["n1"]) { nodes in
             let digest = "@" + SimulatedHost.digest("x")
             try await nodes["n1"].apps.create(.sample("demo", [.sample("web", image: "docker.io/x/y:1" + digest)])) {
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    /// What counts where the registry has another image than the node, or none.
+    /// Checks which digest is used if the registry has a different image than the node, or none.
     @Test(
         arguments: [
             (nil, true, true, 1), (nil, true, false, 1), (nil, false, true, 0), (nil, false, false, nil),
@@ -84,7 +84,7 @@ import Testing
                 #expect(
                     try images(nodes, ["n1"]) == ["\(Self.image)@\(SimulatedHost.digest(Self.image, push: expected))"]
                 )
-                // That it is not the registry's answer is said.
+                // The user is told if the digest did not come from the registry.
                 #expect(log.words.isEmpty == (isInRegistry || policy != nil))
             } catch let error as AppError {
                 #expect(push == nil && error.code == .notFound && error.message.contains(Self.image), "\(error)")
@@ -94,7 +94,7 @@ import Testing
     }
 
     /// Another node may have the image, or the credentials for its registry.
-    @Test func anotherNodeIsAskedWhereThisOneDoesNotFindOut() async throws {
+    @Test func imageResolutionFallsBackToAnotherNode() async throws {
         try await FakeNodes.with(["n1", "n2"]) { nodes in
             try nodes["n1"].host.state.withLock { ($0.missingImages, $0.images) = ([Self.image], []) }
             var service = Service.sample("web")
@@ -104,7 +104,7 @@ import Testing
         }
     }
 
-    @Test func onlyACreateDeploysATagThatWasPushedAgain() async throws {
+    @Test func onlyDeployPicksUpARepushedTag() async throws {
         try await FakeNodes.with { nodes in
             let apps = try nodes["n1"].apps
             var app = App.sample("demo", [.sample("web"), .sample("worker")])

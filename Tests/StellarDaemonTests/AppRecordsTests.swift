@@ -64,7 +64,7 @@ struct AppRecordsTests {
         return merged
     }
 
-    @Test func aReportedOutcomeBeatsSuccessWhichBeatsEverythingElse() throws {
+    @Test func statusMergePrefersReportedOutcomeThenSuccess() throws {
         let first = revision(1, desired("start"))
         let statuses = [
             status(8, .provisional, "early", of: first), status(9, .provisional, "late", of: first),
@@ -82,7 +82,7 @@ struct AppRecordsTests {
         #expect(try merged(revision(3, withData), [moved]).assignment[web] == "n1")
     }
 
-    @Test func aReplicaFollowsTheNewestClaimWhateverLaterWritesSay() throws {
+    @Test func replicaFollowsNewestVolumeClaim() throws {
         let volumes = [Volume(name: "data", destination: "/data")]
         let first = VolumeClaim(
             volume: VolumeID(app: "demo", name: "data"),
@@ -102,7 +102,7 @@ struct AppRecordsTests {
         #expect(try merged(revision(5, pinned), records).assignment[web] == "n2")
     }
 
-    @Test func aCommandOverridesThePlacementsThatItKnew() throws {
+    @Test func commandOverridesPlacementsItHasSeen() throws {
         let moved = placement(2, "n2", of: desired("1"))
         var next = try merged(revision(1, desired("1")), [moved])
         next.assignment[web] = "n3"
@@ -151,7 +151,7 @@ struct AppRecordsTests {
         #expect(cache.undecodable.isEmpty && cache.apps["demo"] == desired("2"))
     }
 
-    @Test func theLoadOfANodeLeavesOutTheAppThatIsPlaced() {
+    @Test func nodeLoadExcludesTheAppBeingPlaced() {
         let apps = [desired("1") { $0.resources.memory = 100 << 20 }]
         #expect(apps.load(without: nil)["n1"] != nil && apps.load(without: "demo").isEmpty)
     }
@@ -182,7 +182,7 @@ struct AppRecordsTests {
 
     // MARK: Collector
 
-    @Test func theNodeOfALaterCommandCollectsEarlierStatuses() async throws {
+    @Test func laterCommandGarbageCollectsEarlierStatuses() async throws {
         try await FakeClusterNode.with(["a", "b"]) { nodes in
             let (a, b) = (try #require(nodes["a"]?.store), try #require(nodes["b"]?.store))
             func write(_ entry: StoreEntry, to store: ReplicatedStore) async throws -> StoreEntry {

@@ -26,18 +26,18 @@ struct AppsOnManyNodesTests {
             #expect(nodes.running == spread)
             #expect(log.last == ["demo.web.0": .running, "demo.web.1": .running, "demo.web.2": .running])
             #expect(Set(log.all.map(\.node)) == ["n1", "n2", "n3"])
-            // The node that took the command knows the replicas of other nodes at once.
+            // The node that accepted the command knows about the other nodes' replicas immediately.
             let seen = try await nodes["n1"].view.applications().first?.services.map(\.status.state)
             #expect(seen == ["running", "running", "running"])
-            // Any node takes the next one.
+            // Any node can accept the next command.
             try await nodes["n3"].apps.delete("demo") { _ in }
             #expect(nodes.running.isEmpty)
             for name in ["n1", "n2", "n3"] { #expect(try nodes[name].host.things.isEmpty) }
         }
     }
 
-    /// No exchange happens between the commands: the write of one is still in flight at the next.
-    @Test func aCommandBuildsOnThePreviousOneOfAnyNode() async throws {
+    /// The stores do not sync between commands, so each write is still in flight when the next command starts.
+    @Test func commandBuildsOnPreviousCommandFromAnyNode() async throws {
         try await FakeNodes.with { nodes in
             var app = App.sample("demo", [.sample("web", image: Self.image)])
             try await nodes["n1"].apps.create(app) { _ in }
@@ -48,7 +48,7 @@ struct AppsOnManyNodesTests {
             #expect(nodes.running == spread)
             try await nodes["n3"].apps.delete("demo.web.2") { _ in }
             try await nodes["n3"].apps.delete("demo.web.1") { _ in }
-            // A node that has an earlier form of it: the change is not undone.
+            // A node that has an older revision must not undo the change.
             app.services[0].process.args = ["run", "faster"]
             try await nodes["n1"].apps.create(app) { _ in }
             var plan = ApplicationPlanRequest()
@@ -86,7 +86,7 @@ struct AppsOnManyNodesTests {
         }
     }
 
-    @Test func theSameCreateOnAnotherNodeTouchesNothing() async throws {
+    @Test func repeatedDeployOnAnotherNodeIsANoOp() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
             let pids = try ["n1", "n2", "n3"].map { try nodes[$0].host.state.withLock { $0.lastPID } }
@@ -120,8 +120,8 @@ struct AppsOnManyNodesTests {
         }
     }
 
-    /// An acknowledged command holds, also if its node had not received the previous command.
-    @Test func aCommandOfANodeThatIsBehindHolds() async throws {
+    /// An acknowledged command takes effect even if its node had not received the previous command.
+    @Test func commandFromALaggingNodeTakesEffect() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
             nodes.takeDown("n2")
@@ -176,11 +176,11 @@ struct AppsOnManyNodesTests {
             try await nodes["n1"].apps.create(changed, log.report)
             #expect(log.last["demo.web.2"] == .waiting)
             #expect(!log.words.isEmpty)
-            #expect(log.words.allSatisfy { $0.hasPrefix("demo.web.2: ") && $0.contains("n3 is dead") }, "\(log.words)")
+            #expect(log.words.allSatisfy { $0.hasPrefix("demo.web.2: ") && $0.contains("n3 is down") }, "\(log.words)")
             let seen = try await nodes["n1"].view.application("demo").services.map(\.status)
             #expect(seen.map(\.state) == ["running", "running", "unknown"] && seen[2].nodeStatus == "dead")
             let why = try await nodes["n1"].view.why("demo.web.2")
-            #expect(why.contains { $0.hasPrefix("demo.web.2 waits for its node: n3 is dead") }, "\(why)")
+            #expect(why.contains { $0.hasPrefix("demo.web.2 is waiting for its node: n3 is down") }, "\(why)")
 
             // It receives the record when it is back, from any node.
             let before = try nodes["n3"].host.pid("demo.web.2")
@@ -201,7 +201,7 @@ struct AppsOnManyNodesTests {
             try await nodes["n3"].apps.delete("demo", log.report)
             #expect(nodes.running == ["n2": ["demo.web.1"]])
             #expect(
-                log.words.count == 1 && log.words[0].hasPrefix("demo.web.1: ") && log.words[0].contains("n2 is dead")
+                log.words.count == 1 && log.words[0].hasPrefix("demo.web.1: ") && log.words[0].contains("n2 is down")
             )
             nodes.bringBack("n2")
             try await nodes.exchange("n3", "n2")
@@ -249,7 +249,8 @@ struct AppsOnManyNodesTests {
         }
     }
 
-    /// The node that took the command is cut off from each of its calls on: the others finish with only the record.
+    /// The coordinating node is cut off at each of its calls in turn. The other nodes must finish from the record
+    /// alone.
     @Test(arguments: 0..<4)
     func nodesFinishIfTheCoordinatorIsCutOffAtAnyCall(number: Int) async throws {
         try await FakeNodes.with { nodes in
@@ -279,8 +280,8 @@ struct AppsOnManyNodesTests {
         }
     }
 
-    /// Each step on a node fails once: the error names the slot that does not run, and the same command completes it.
-    @Test func aFailedStepIsReportedAndTheSameCreateFinishesIt() async throws {
+    /// Each step fails once. The error must name the failed replica, and repeating the command must complete it.
+    @Test func failedDeployIsReportedAndCanBeRetried() async throws {
         for number in 0..<12 {
             try await FakeNodes.with { nodes in
                 try await nodes["n2"].reconciler.recover()
@@ -291,7 +292,7 @@ struct AppsOnManyNodesTests {
                 try await nodes["n3"].apps.create(app) { _ in }
                 let all = nodes.running.values.flatMap { $0 }.sorted()
                 #expect(all == spread.values.flatMap { $0 }.sorted(), "step \(number)")
-                // If it cannot even look up an image, other nodes take its share.
+                // If the node cannot even look up an image, other nodes get its replicas.
                 #expect(nodes.running.count == (number == 0 ? 2 : 3), "step \(number)")
                 try await nodes["n3"].apps.delete("demo") { _ in }
                 for name in ["n1", "n2", "n3"] { #expect(try nodes[name].host.things.isEmpty, "step \(number)") }
@@ -314,7 +315,7 @@ struct AppsOnManyNodesTests {
     }
 
     /// Written by a node whose clock was a year ahead.
-    @Test func whyDoesNotCallNextYearJustNow() async throws {
+    @Test func whyReportsFutureTimestamps() async throws {
         try await FakeNodes.with(["n1"]) { nodes in
             let node = try nodes["n1"]
             try await node.apps.create(.sample("demo", [.sample("web")])) { _ in }
@@ -325,11 +326,11 @@ struct AppsOnManyNodesTests {
                 node.reconciler.cache.current.versions["demo"]?.command.origin == "n9" ? true : nil
             }
             let lines = try await node.view.why("demo")
-            #expect(lines.contains { $0.contains("1 year from now") }, "\(lines)")
+            #expect(lines.contains { $0.contains("1 year in the future") }, "\(lines)")
         }
     }
 
-    @Test func whyNamesTheAppThatKeptAHostAfterASplit() async throws {
+    @Test func whyReportsHostNameConflictBetweenApps() async throws {
         try await FakeNodes.with(["n1", "n2"]) { nodes in
             var service = Service.sample("web")
             service.endpoints = [Endpoint(service: "http", protocol: .http, host: "shop.test", port: 80)]
@@ -341,10 +342,12 @@ struct AppsOnManyNodesTests {
             try await nodes.exchangeAll()
             for node in ["n1", "n2"] {
                 try await eventually("\(node) names the older app") {
-                    try await nodes[node].view.why("second").contains { $0.contains("shop.test for first") }
+                    try await nodes[node].view.why("second").contains {
+                        $0.contains("shop.test to the older app first")
+                    }
                         ? true : nil
                 }
-                #expect(try await !nodes[node].view.why("first").contains { $0.contains("shop.test for") })
+                #expect(try await !nodes[node].view.why("first").contains { $0.contains("shop.test to") })
             }
         }
     }
@@ -357,17 +360,21 @@ struct AppsOnManyNodesTests {
             two.services[1].node = "n2"
             _ = await failure { try await nodes["n1"].apps.create(two) { _ in } }
             let here = try await nodes["n1"].view.why("demo")
-            #expect(here[0] == "demo: 1 of 2 containers runs.", "\(here)")
+            #expect(here[0] == "demo: 1 of 2 replicas running.", "\(here)")
             #expect(here[1].hasPrefix("n1 ") && here[1].contains("(create) at 20"), "\(here)")
-            #expect(here.contains { $0.hasPrefix("demo.web.0 on n1 runs since 20") && $0.contains(", at 172.16.0.9") })
             #expect(
                 here.contains {
-                    $0.hasPrefix("demo.job.0 on n2 is started again in ") && $0.contains(": it ended with status 3")
+                    $0.hasPrefix("demo.web.0 on n1 has been running since 20") && $0.contains(", at 172.16.0.9")
+                }
+            )
+            #expect(
+                here.contains {
+                    $0.hasPrefix("demo.job.0 on n2 will restart in ") && $0.contains(": exited with status 3")
                 },
                 "\(here)"
             )
             let there = try await nodes["n2"].view.why("demo.job")
-            #expect(there.contains { $0.hasPrefix("n2 ") && $0.contains("received the record at 20") }, "\(there)")
+            #expect(there.contains { $0.hasPrefix("n2 ") && $0.contains("received this change at 20") }, "\(there)")
             try await nodes["n1"].apps.delete("demo") { _ in }
             #expect(try await nodes["n2"].view.why("demo")[0].hasPrefix("n1 deleted demo at 20"))
             await #expect(throws: AppError.self) { try await nodes["n1"].view.why("nobody") }
@@ -383,11 +390,11 @@ struct AppsOnManyNodesTests {
             try await nodes["n1"].apps.restarts.restart("demo.web", log.report)
             #expect(try zip(["n1", "n3"], before).allSatisfy { try nodes[$0].host.state.withLock { $0.lastPID } > $1 })
             #expect(log.words.count == 1)
-            #expect(log.words.allSatisfy { $0.hasPrefix("demo.web.1: ") && $0.contains("n2 is dead") }, "\(log.words)")
+            #expect(log.words.allSatisfy { $0.hasPrefix("demo.web.1: ") && $0.contains("n2 is down") }, "\(log.words)")
         }
     }
 
-    @Test func replicasTakeTurnsToRestart() async throws {
+    @Test func restartProceedsInBatches() async throws {
         let turns = ReplicaRestarter.batches(of: (0..<5).compactMap { ContainerID("demo.web.\($0)") })
         #expect(turns.map { $0.map(\.replica).sorted() } == [[0, 1], [2, 3], [4]])
         try await FakeNodes.with { nodes in
@@ -401,7 +408,7 @@ struct AppsOnManyNodesTests {
             #expect(error?.message.hasPrefix("demo.web.1: ") == true, "\(error?.message ?? "")")
             let after = try ["n1", "n3"].map { try nodes[$0].host.state.withLock { $0.lastPID } }
             #expect(after[0] > before[0] && after[1] == before[1])
-            #expect(log.words.last?.hasPrefix("demo.web.2: not restarted, because of demo.web.1: ") == true)
+            #expect(log.words.last?.hasPrefix("demo.web.2: not restarted, because demo.web.1 failed: ") == true)
         }
     }
 
@@ -423,8 +430,8 @@ struct AppsOnManyNodesTests {
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.restarts.restart("demo.web", log.report)
             }
-            #expect(error?.message.contains("demo.web.0: it is unhealthy") == true, "\(error?.message ?? "")")
-            #expect(log.words.last?.hasPrefix("demo.web.2: not restarted, because of demo.web.0: ") == true)
+            #expect(error?.message.contains("demo.web.0: unhealthy") == true, "\(error?.message ?? "")")
+            #expect(log.words.last?.hasPrefix("demo.web.2: not restarted, because demo.web.0 failed: ") == true)
         }
     }
 

@@ -12,8 +12,8 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Conflicts and faults of commands: concurrent commands about one app, nodes that die in the middle, repeated and late
-/// calls.
+/// Tests commands under conflicts and faults: concurrent commands for one app, nodes that die midway, and repeated or
+/// late calls.
 @Suite(.timeLimit(.minutes(10)))
 struct AppsOnNodesFaultTests {
     static let image = "docker.io/library/img:latest"
@@ -58,8 +58,9 @@ struct AppsOnNodesFaultTests {
 
     // MARK: Other commands
 
-    /// While a scale waits for images, another node acknowledges a create with a new form: the scale does not undo it.
-    @Test func aChangeDuringAPullIsKept() async throws {
+    /// While a scale is waiting for images, another node acknowledges a deploy of a new spec. The scale must not undo
+    /// it.
+    @Test func concurrentChangeDuringPullIsKept() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
             let new = changed("n3")
@@ -70,21 +71,21 @@ struct AppsOnNodesFaultTests {
         }
     }
 
-    @Test func aDeleteDuringAPullEndsAScale() async throws {
+    @Test func deleteDuringPullCancelsScale() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
             first("prepare", in: nodes) { try await $0["n3"].apps.delete("demo") { _ in } }
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.scale("demo", to: 6) { _ in }
             }
-            #expect(error?.code == .aborted && error?.message.contains("demo was deleted meanwhile") == true)
+            #expect(error?.code == .aborted && error?.message.contains("demo was deleted during this command") == true)
             try await nodes.exchangeAll()
             for name in ["n1", "n2", "n3"] { #expect(try nodes[name].host.things.isEmpty) }
         }
     }
 
-    /// A change whose images are being pulled can be ended from any node.
-    @Test func aDeleteDuringAPullEndsAChange() async throws {
+    /// An update that is still pulling images can be cancelled from any node.
+    @Test func deleteDuringPullCancelsUpdate() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }
             let new = changed("n1")
@@ -149,7 +150,7 @@ struct AppsOnNodesFaultTests {
             try await nodes["n1"].apps.create(app, log.report)
             #expect(nodes.running == ["n1": ["demo.web.0"], "n3": ["demo.web.2"]])
             #expect(
-                log.words == ["demo.web.1: it waits for n2: n2 is unreachable (cannot connect to n2:9000)"]
+                log.words == ["demo.web.1: waiting for its node: n2 is unreachable (cannot connect to n2:9000)"]
             )
             nodes.bringBack("n2")
             try await nodes.exchange("n3", "n2")
@@ -157,7 +158,7 @@ struct AppsOnNodesFaultTests {
         }
     }
 
-    /// The daemon of the node that took a command dies at each of its steps; another one starts on its disk and host.
+    /// The coordinating daemon dies at each step in turn, and is restarted with the same disk and host.
     @Test(arguments: ["create", "scale", "delete"])
     func acknowledgedCommandsSurviveTheCoordinatorsDeathAtAnyStep(command: String) async throws {
         for number in 0..<16 {
@@ -180,7 +181,7 @@ struct AppsOnNodesFaultTests {
                 let record = try nodes["n2"].store.value(StoreBucket.apps, "demo")
                 let desired = try record.map { try DesiredApp(decoding: $0.value ?? []) }
                 let entries = desired?.assignment.entries ?? []
-                // An acknowledged command holds.
+                // An acknowledged command must not be lost.
                 if outcome == nil { #expect(entries.count == ["create": 3, "scale": 6][command] ?? 0) }
                 let wanted = Dictionary(grouping: entries, by: \.node).mapValues { $0.map(\.slot.description) }
                 try await eventually("all nodes match the record, after step \(number)") { () -> Bool? in
@@ -213,7 +214,7 @@ struct AppsOnNodesFaultTests {
             async let once = local.apply(new, .requested) { _ in }
             for outcome in try await [again, once] {
                 #expect(outcome.superseded == nil && outcome.failures.isEmpty)
-                // Also what an earlier pass reported: the node that took the command may not have it yet.
+                // The response repeats earlier statuses, because the coordinating node may not have them yet.
                 #expect(outcome.statuses.contains { $0.key.key.contains("demo.web.1") && $0.value != nil })
             }
             let late = try await local.apply(old, .requested) { _ in }
@@ -266,7 +267,7 @@ struct AppsOnNodesFaultTests {
             let seen = try await nodes[names[0]].view.application("demo").services
             #expect(seen.map(\.status.state) == ["running"] && seen.map(\.node) == [names[1]])
             let why = try await nodes[names[0]].view.why("demo.web")
-            #expect(why.contains { $0.hasPrefix("demo.web.0 on ctr-02.example.org runs since") }, "\(why)")
+            #expect(why.contains { $0.hasPrefix("demo.web.0 on ctr-02.example.org has been running since") }, "\(why)")
             try await nodes[names[0]].apps.delete("demo") { _ in }
             #expect(try nodes[names[1]].host.things.isEmpty)
         }

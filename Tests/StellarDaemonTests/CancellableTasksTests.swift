@@ -3,7 +3,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// Work that somebody else may end.
+/// Tests tasks that another caller can cancel by name.
 @Suite(.timeLimit(.minutes(5))) struct CancellableTasksTests {
     private let work = CancellableTasks<String>()
 
@@ -16,7 +16,7 @@ import Testing
         }
     }
 
-    @Test func whatRunsIsEnded() async {
+    @Test func cancelStopsRunningTask() async {
         async let reason = reason {
             try await work.run("a", isEndedAs: "no more") { try await Task.sleep(for: .seconds(600)) }
         }
@@ -25,8 +25,8 @@ import Testing
         #expect(!work.isRunning("a") && !work.end("a"))
     }
 
-    /// A later create that comes between two parts would otherwise wait for all the images of the earlier one.
-    @Test func whatComesBetweenTwoPartsEndsTheSecond() async {
+    /// Otherwise, a deploy that arrives between two steps would wait for all of the earlier deploy's images.
+    @Test func cancelBetweenTwoStepsStopsTheSecond() async {
         let reason = await reason {
             try await work.during("a") {
                 try await work.run("a", isEndedAs: "no more") {}

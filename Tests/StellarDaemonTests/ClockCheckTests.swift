@@ -5,7 +5,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// What each node reports of its own wall clock.
+/// Tests the clock problems that a node reports.
 struct ClockCheckTests {
     @Test(
         arguments: [
@@ -15,13 +15,13 @@ struct ClockCheckTests {
             (["b": -600, "c": -601, "d": 0], nil), (["b": -600, "c": -601, "d": -600], "10 minutes ahead of those"),
         ] as [([String: Int], String?)]
     )
-    func onlyAWrongClockIsAProblem(offsets: [String: Int], words: String?) {
+    func reportsOnlyTheWrongClock(offsets: [String: Int], words: String?) {
         let problem = ClockCheck.problem(offsets.mapValues { .seconds($0) })
         #expect((problem == nil) == (words == nil))
         if let words { #expect(problem?.contains(words) == true, "\(problem ?? "")") }
     }
 
-    @Test func stampsAheadOfAllClocksAreAProblem() {
+    @Test func reportsStampsAheadOfAllClocks() {
         #expect(ClockCheck.problem(lead: .seconds(1)) == nil)
         #expect(ClockCheck.problem(lead: .seconds(86_400 * 400))?.contains("1 year") == true)
         // The correction waits for every node.
@@ -30,7 +30,7 @@ struct ClockCheckTests {
     }
 }
 
-/// Nodes that learn from the store that a dead node was forgotten.
+/// Tests that nodes learn from the store that a node was forgotten.
 struct ForgottenNodesTests {
     @Test func onlyDeadNodesWithoutStatusAreForgotten() async throws {
         try await FakeStoreNetwork.with(["a"]) { _, stores in
@@ -44,7 +44,7 @@ struct ForgottenNodesTests {
                 let state: ClusterMember.State = name == "alive" ? .alive : name == "left" ? .left : .dead
                 return ClusterMember(name: name, address: "", state: state)
             }
-            // What never reported anything goes by itself, some time after its death.
+            // A member that never reported a status is forgotten some time after it goes down.
             members.append(ClusterMember(name: "stranger", address: "", state: .dead, lastSeen: .seconds(4000)))
             members.append(ClusterMember(name: "known", address: "", state: .dead, lastSeen: .seconds(4000)))
             let gossip = FakeGossip(members)

@@ -44,7 +44,7 @@ struct ClusterServiceTests {
                 let host = try await a.client.cluster.health(.host)
                 #expect(host.map(\.hasHealth) == found.map(\.hasHealth) && host[1].health.cpus == found[1].health.cpus)
                 #expect(host.allSatisfy { $0.health.problems.isEmpty && $0.health.peers.isEmpty })
-                // The order and fields of the original's clients.
+                // The order and fields that clients of the original Stellar expect.
                 let listed = try await a.client.cluster.nodes()
                 #expect(listed.map(\.id) == ["a", "b", "dead", "gone", "left", "serf", "sick"])
                 #expect(listed[1].address == nodes["b"]?.address)
@@ -58,7 +58,7 @@ struct ClusterServiceTests {
         try await withHangingNode { hanging in
             let others = try (0..<20).map { try FakeClusterNode.member("hangs\($0)", api: hanging) }
             try await FakeClusterNode.with(["a", "b"], others: others, limit: .seconds(1)) { nodes in
-                // On a busy machine the limit may hit a node that does respond, but not for ever.
+                // On a busy machine, a healthy node can time out too, so retry.
                 let found = try await eventually("b has answered in time") { () -> [ClusterNodeHealth]? in
                     let found = try await nodes["a"]?.client.cluster.health() ?? []
                     return found.filter(\.hasHealth).map(\.node.id) == ["a", "b"] ? found : nil
@@ -88,7 +88,7 @@ struct ClusterServiceTests {
     }
 
     /// After a restart, the node that takes the command may not know the node to forget.
-    @Test func forgetReachesNodesThatKnowANodeThatThisOneDoesNot() async throws {
+    @Test func forgetWorksForNodeUnknownToCalledNode() async throws {
         let dead = try FakeClusterNode.member("dead", api: "127.0.0.1:1", state: .dead)
         try await FakeClusterNode.with(["a", "b"], others: [dead]) { nodes in
             try await nodes["a"]?.gossip.forget("dead")
@@ -98,7 +98,7 @@ struct ClusterServiceTests {
         }
     }
 
-    @Test func forgetReachesAllNodesAndNamesTheUnreachable() async throws {
+    @Test func forgetReachesAllNodesAndReportsUnreachableOnes() async throws {
         let nowhere = "127.0.0.1:\(try LoopbackPort.free())"
         let others = [
             try FakeClusterNode.member("dead", api: nowhere, state: .dead),
@@ -111,7 +111,7 @@ struct ClusterServiceTests {
             #expect(outcomes.filter(\.error.isEmpty).map(\.node) == ["a", "b"])
             #expect(outcomes.filter { !$0.error.isEmpty }.map(\.node) == ["gone"], "a dead node learns of it later")
             #expect(nodes.values.allSatisfy { $0.gossip.done == ["forget dead"] })
-            // Where a node learns of it that is down now.
+            // The tombstone informs nodes that are currently down.
             let key = Tables.nodeInfo.storeKey("dead")
             #expect(a.store.entry(key.bucket, key.key)?.isTombstone == true)
             for (name, code) in [("a", RPCCode.failedPrecondition), ("gone", .failedPrecondition), ("none", .notFound)]
@@ -122,7 +122,7 @@ struct ClusterServiceTests {
         }
     }
 
-    /// Serf's agent, for instance: nobody waits until it has a write.
+    /// Writes do not wait for such a member, for example a Serf agent.
     @Test func aMemberWithoutAnAPIHasNoStore() async throws {
         let others = [try FakeClusterNode.member("serf", api: "")]
         try await FakeClusterNode.with(["a", "b"], others: others) { nodes in
@@ -131,7 +131,7 @@ struct ClusterServiceTests {
         }
     }
 
-    @Test func nodesWithoutAContainerListAreNamed() async throws {
+    @Test func containerListReportsMissingNodes() async throws {
         let others = [try FakeClusterNode.member("dead", api: "", state: .dead)]
         try await FakeClusterNode.with(["a", "b", "c"], containers: ["b": ["x.y.0"], "c": []], others: others) {
             nodes in
@@ -212,7 +212,7 @@ struct ClusterKeysTests {
         }
     }
 
-    @Test func aRotationReachesAllNodesAndTheirFiles() async throws {
+    @Test func keyRotationUpdatesAllNodesAndKeyringFiles() async throws {
         let rings = ["a": Keyring(Self.old), "b": Keyring(Self.old)]
         try await FakeClusterNode.with(["a", "b"], keys: rings) { nodes in
             let a = try #require(nodes["a"])
@@ -238,7 +238,7 @@ struct ClusterKeysTests {
         }
     }
 
-    @Test func nodesWithoutAChangeAreNamed() async throws {
+    @Test func keyChangeReportsNodesThatMissedIt() async throws {
         let nowhere = "127.0.0.1:\(try LoopbackPort.free())"
         let others = [
             try FakeClusterNode.member("gone", api: nowhere),
@@ -249,19 +249,19 @@ struct ClusterKeysTests {
             let response = try #require(try await nodes["a"]?.client.cluster.changeKeys(Self.request(.add, Self.new)))
             #expect(response.nodes.map(\.node) == ["a", "gone", "dead"])
             #expect(response.nodes[1].error.contains(nowhere))
-            #expect(response.nodes[2].error.contains("dead"))
+            #expect(response.nodes[2].error.contains("node is down"))
         }
     }
 
-    @Test func noStepCutsANodeOff() async throws {
+    @Test func rejectsKeyChangeThatWouldDisconnectNode() async throws {
         let rings = ["a": try Keyring([Self.old, Self.new]), "b": Keyring(Self.old)]
         try await FakeClusterNode.with(["a", "b"], keys: rings) { nodes in
             let a = try #require(nodes["a"])
             for (request, code, text) in [
-                (Self.request(.use, Self.new), RPCCode.failedPrecondition, "b could not read"),
-                (Self.request(.remove, Self.old), .failedPrecondition, "in use on a, b"),
+                (Self.request(.use, Self.new), RPCCode.failedPrecondition, "is missing on b"),
+                (Self.request(.remove, Self.old), .failedPrecondition, "is the primary key on a, b"),
                 (Self.request(.use, Self.key(9)), .notFound, "no node has the key"),
-                (.with { $0.change = .add }, .invalidArgument, "key is empty"),
+                (.with { $0.change = .add }, .invalidArgument, "no key specified"),
                 (
                     .with {
                         $0.key = Data([1, 2, 3]); $0.change = .add
@@ -276,7 +276,7 @@ struct ClusterKeysTests {
         }
     }
 
-    @Test func aClusterWithoutEncryptionNamesTheFirstStep() async throws {
+    @Test func keyChangeWithoutEncryptionSuggestsGossipKeyFlag() async throws {
         try await FakeClusterNode.with(["a", "b"], keys: ["b": Keyring(Self.old)]) { nodes in
             let error = await #expect(throws: RPCError.self) {
                 try await nodes["b"]?.client.cluster.changeKeys(Self.request(.add, Self.new))
@@ -286,7 +286,7 @@ struct ClusterKeysTests {
         }
     }
 
-    @Test func aKeyringHasALimit() async throws {
+    @Test func keyringSizeIsLimited() async throws {
         try await FakeClusterNode.with(["a"], keys: ["a": Keyring(Self.old)]) { nodes in
             let a = try #require(nodes["a"])
             for number in 2...KeyringKeeper.maximumKeys {

@@ -42,7 +42,7 @@ import Testing
     }
 
     @Test(arguments: [
-        (#"{"Bridg": "x"}"#, "f: Bridg: unknown member; did you mean Bridge?"),
+        (#"{"Bridg": "x"}"#, "f: Bridg: unknown key; did you mean Bridge?"),
         (#"{"NodeID": 3}"#, "f: NodeID: expected a string, found a number (3)"),
         (#"{"Peers": ["a", 3]}"#, "f: Peers[1]: expected a string, found a number (3)"),
         (#"{"NodeLabels": {"a": true}}"#, "f: NodeLabels.a: expected a string, found true"),

@@ -43,7 +43,7 @@ import Testing
         #expect(controller.problems == ["cannot work: disk full"])
     }
 
-    @Test func theEarliestDeadlineWinsAndCountsOnce() async {
+    @Test func onlyEarliestDeadlineTriggersARun() async {
         let controller = controller(interval: .seconds(100))
         await controller.run {
             if controller.runs == 0 { for seconds in [7, 3, 9] { controller.wake(after: .seconds(seconds)) } }
@@ -52,7 +52,7 @@ import Testing
         #expect(time.elapsed == .seconds(103))
     }
 
-    @Test func changesDuringARunCauseOneMore() async {
+    @Test func changesDuringARunTriggerOneMoreRun() async {
         let controller = controller(interval: .seconds(100))
         await controller.run {
             if controller.runs == 0 { for _ in 0..<5 { controller.wake() } }

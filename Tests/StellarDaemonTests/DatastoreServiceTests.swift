@@ -11,7 +11,7 @@ import Testing
 
 @testable import StellarDaemon
 
-/// The Datastore service as a client of the original sees it.
+/// Tests the Datastore service from the view of a client of the original Stellar.
 @Suite(.timeLimit(.minutes(10)))
 struct DatastoreServiceTests {
     private func with(
@@ -47,7 +47,7 @@ struct DatastoreServiceTests {
         }
     }
 
-    @Test func keysAreSetFoundAndDeleted() async throws {
+    @Test func setsSearchesAndDeletesKeys() async throws {
         try await with { datastore, _, _ in
             #expect(await code { _ = try await datastore.get("mine", "k") } == .notFound)
             #expect(await code { _ = try await datastore.search("mine") } == .notFound)
@@ -56,7 +56,7 @@ struct DatastoreServiceTests {
             try await datastore.set("mine", "b.10", Data([1]))
             try await datastore.set("mine", "c", Data())
             #expect(try await datastore.get("mine", "b.2") == Data([2]))
-            // A missing key has no value, and is no error.
+            // A missing key returns an empty value, not an error.
             #expect(try await datastore.get("mine", "other").isEmpty)
             #expect(try await datastore.search("mine", prefix: "b.").map(\.key) == ["b.10", "b.2"])
             for everything in ["", "*"] {
@@ -75,7 +75,7 @@ struct DatastoreServiceTests {
         }
     }
 
-    @Test func keysOfTheDaemonAreReadOnly() async throws {
+    @Test func daemonBucketsAreReadOnly() async throws {
         try await with { datastore, _, store in
             try await store.write([StoreChange(StoreBucket.network, "subnets.a", Array("172.16.0.0/22".utf8))])
             #expect(try await datastore.get(StoreBucket.network, "subnets.a") == Data("172.16.0.0/22".utf8))
@@ -89,7 +89,7 @@ struct DatastoreServiceTests {
         }
     }
 
-    @Test func invalidKeysAreRefusedAndNamed() async throws {
+    @Test func rejectsInvalidDatastoreKeys() async throws {
         try await with { datastore, _, _ in
             #expect(await code { try await datastore.set("b", "", Data()) } == .invalidArgument)
             #expect(await code { try await datastore.set("", "k", Data()) } == .invalidArgument)
@@ -98,7 +98,7 @@ struct DatastoreServiceTests {
         }
     }
 
-    @Test func restoreBringsBackABackup() async throws {
+    @Test func restoresBackedUpEntries() async throws {
         try await with { datastore, _, store in
             try await datastore.set("mine", "kept", Data([1]))
             try await datastore.set("mine", "changed", Data([1]))
@@ -118,7 +118,7 @@ struct DatastoreServiceTests {
                 StoreChange(StoreBucket.network, "subnets.gone", nil),
             ])
             try await datastore.restore(copy)
-            // Who was shut out stays out.
+            // Revoked credentials stay revoked.
             #expect(store.entries(StoreBucket.access).filter { $0.value != nil }.map(\.key.key) == ["revoked/1"])
             #expect(await code { try await datastore.set(StoreBucket.access, "a", Data([1])) } == .failedPrecondition)
             #expect(try await datastore.search("mine").map(\.key) == ["changed", "kept"])
@@ -178,7 +178,7 @@ struct DatastoreServiceTests {
         }
     }
 
-    @Test func backupsHaveLimitsOfBytesAndEntries() async throws {
+    @Test func backupSizeAndEntryCountAreLimited() async throws {
         try await with { datastore, _, store in
             let entry = StoreEntry(StoreKey("b", "k"), [], stamp: .zero, origin: "")
             let entries = Array(repeating: entry, count: StoreBackup.maximumEntries + 1)

@@ -3,7 +3,7 @@ import Testing
 @testable import StellarDaemon
 
 struct DoctorTests {
-    /// A host that lacks nothing.
+    /// A host that passes all checks.
     private var healthy: Examination {
         var host = Examination()
         host.attempts = [.init(what: "overlayfs", remedy: "another kernel")]
@@ -16,36 +16,36 @@ struct DoctorTests {
         return host
     }
 
-    @Test func nothingIsWrongWithAHealthyHost() {
+    @Test func healthyHostPassesAllChecks() {
         #expect(
             healthy.findings.allSatisfy { [.ok, .note].contains($0.grade) && $0.remedy.isEmpty },
             "\(healthy.findings)"
         )
     }
 
-    @Test func eachFaultIsNamedWithItsRemedy() {
+    @Test func reportsEachFaultWithFix() {
         let faults: [(Finding.Grade, String, (inout Examination) -> Void)] = [
-            (.problem, "overlayfs does not work: unknown", { $0.attempts[0].error = "unknown" }),
+            (.problem, "cannot use overlayfs: unknown", { $0.attempts[0].error = "unknown" }),
             (.problem, "runc is not installed", { $0.programs[0].isThere = false }),
             (
                 .warning, "runc is not installed",
                 { ($0.programs[0].isThere, $0.programs[0].isOptional) = (false, true) }
             ),
             (.warning, "cgroup v1", { $0.controllers = nil }),
-            (.problem, "no memory", { $0.controllers = ["cpu", "pids"] }),
+            (.problem, "missing: memory", { $0.controllers = ["cpu", "pids"] }),
             (.problem, "containerd v1.5.9 is too old", { $0.containerd = .version("v1.5.9") }),
             (.problem, "containerd does not respond", { $0.containerd = .failed("containerd does not respond") }),
             (.warning, "has 100 MiB free", { $0.space[0].bytes = 100 << 20 }),
-            (.warning, "packets of 1000 bytes", { $0.link?.packetBytes = 1000 }),
+            (.warning, "MTU of 1000 bytes", { $0.link?.packetBytes = 1000 }),
             (.warning, "clock is not", { $0.isClockSynchronized = false }),
             (.warning, "cannot check whether the clock", { $0.isClockSynchronized = nil }),
             (.warning, "CVE-2024-21626", { $0.runcVersion = "1.1.5+ds1" }),
             (.warning, "escapes: CVE-2025-31133", { $0.runcVersion = "1.3.2" }),
             (.warning, "without an AppArmor profile", { $0.hasAppArmorProfile = false }),
             (.warning, "iptables-legacy", { $0.hasBothFirewalls = true }),
-            (.problem, "forwards no packets", { $0.isForwarding = false }),
+            (.problem, "IP forwarding is off", { $0.isForwarding = false }),
             (
-                .problem, "port 7946, for gossip, belongs to serf",
+                .problem, "port 7946, needed for gossip, is in use by serf",
                 { $0.heldPorts = [.init(port: 7946, use: "gossip", holder: "serf", flag: "--bind-port")] }
             ),
             (.problem, "does not respond: late", { $0.daemon = .silent("late") }),
@@ -65,7 +65,7 @@ struct DoctorTests {
         #expect(host.findings.last?.text == "the daemon reports: the clock of ctr-02 is 10 s ahead")
         host.daemon = .running(problems: [])
         #expect(host.findings.allSatisfy { [.ok, .note].contains($0.grade) })
-        // Without root, most of it cannot be seen.
+        // Without root, the checks cannot run.
         host.isRoot = false
         #expect(host.findings.map(\.grade) == [.problem])
     }

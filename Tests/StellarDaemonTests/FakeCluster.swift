@@ -13,7 +13,7 @@ import SwiftProtobuf
 @testable import StellarDaemon
 @testable import StellarState
 
-/// One node's real Cluster, Health and Node services on a port of loopback; the test sets gossip's members.
+/// One node's real Cluster, Health and Node services on a loopback port. The test controls the gossip members.
 struct FakeClusterNode: Sendable {
     var name: String
     var address: String
@@ -26,7 +26,7 @@ struct FakeClusterNode: Sendable {
 
     static let silent = Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() })
 
-    /// The deadline of the test's own calls, for a busy machine.
+    /// The deadline for the test's own calls. It is generous, for busy machines.
     private static let longTimeout = RPCCallOptions(timeout: .seconds(120))
 
     /// Runs nodes that see each other during `body`.
@@ -34,8 +34,8 @@ struct FakeClusterNode: Sendable {
     /// - Parameters:
     ///   - keys: each node's keys, by name.
     ///   - containers: the container ids that each node returns, by name.
-    ///   - others: further members, which do not run.
-    ///   - limit: the longest time for a response between nodes.
+    ///   - others: Additional members that are not running.
+    ///   - limit: The timeout for calls between nodes.
     static func with(
         _ names: [String],
         keys: [String: Keyring] = [:],

@@ -37,7 +37,7 @@ final class FakeGossip: GossipPort {
     func forget(_ name: String) async throws {
         try state.withLock { state in
             guard let member = state.members.first(where: { $0.name == name }) else {
-                throw ClusterError(.notFound, "there is no node \(name)")
+                throw ClusterError(.notFound, "node \(name) not found")
             }
             guard member.state == .dead || member.state == .left else {
                 throw ClusterError(.failedPrecondition, "\(name) is alive; stop its daemon first")

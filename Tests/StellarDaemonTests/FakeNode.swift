@@ -8,7 +8,7 @@ import StellarTestKit
 @testable import StellarSimulator
 @testable import StellarState
 
-/// A reconciler on a simulated host and a real database. Each run on the same two is a start of the daemon.
+/// A reconciler on a simulated host with a real database. Running it again simulates a daemon restart.
 struct FakeNode: Sendable {
     let host: SimulatedHost
     let database: Database
@@ -62,7 +62,7 @@ struct FakeNode: Sendable {
     }
 }
 
-/// The other node of a node that is alone: every call to it fails.
+/// A peer for single-node tests. Every call to it fails.
 struct NoNode: AppNode {
     struct Called: Error {}
 
@@ -109,11 +109,11 @@ extension Service {
         service.replicas = replicas
         service.restart = restart
         service.process.args = ["run"]
-        // All at once, and at once: tests of rollouts say otherwise.
+        // Update all replicas at once, without delay. Rollout tests override this.
         service.update.maxParallel = AppFile.maximumReplicas
         service.update.order = .stopFirst
         service.update.minHealthyTime = .zero
-        // The same for healing.
+        // Rescheduling tests override this too.
         service.lostAfter = .seconds(86_400)
         return service
     }

@@ -88,7 +88,7 @@ final class FakeNodes: Sendable {
         }
     }
 
-    /// The same, with nodes that exchange their writes all the time.
+    /// Runs nodes that sync their stores continuously during `body`.
     static func withGossip(
         _ names: [String] = ["n1", "n2", "n3"],
         labels: [String: Labels] = [:],
@@ -109,7 +109,7 @@ final class FakeNodes: Sendable {
         }
     }
 
-    /// Ends a node's daemon, and starts another one on its disk and host.
+    /// Restarts a node's daemon with the same disk and host.
     ///
     /// - Parameter whileDown: Runs between the two. The new daemon may make calls before this function returns.
     func restart(_ name: String, whileDown: () -> Void = {}) async throws {
@@ -119,7 +119,7 @@ final class FakeNodes: Sendable {
         try await start(name, member.host, member.database)
     }
 
-    /// Ends a node's daemon; the others detect it.
+    /// Stops a node's daemon. The other nodes detect the failure.
     func crash(_ name: String) async {
         takeDown(name)
         await end(name)
@@ -308,11 +308,11 @@ final class ProgressLog: Sendable {
     var report: @Sendable (SlotProgress) -> Void { { line in self.lines.withLock { $0.append(line) } } }
     var all: [SlotProgress] { lines.withLock { $0 } }
 
-    /// The last state of each slot.
+    /// The last state of each replica.
     var last: [String: SlotState] {
         Dictionary(all.map { ($0.id.description, $0.state) }, uniquingKeysWith: { $1 })
     }
 
-    /// The messages of the progress.
+    /// The progress messages.
     var words: [String] { all.filter { !$0.message.isEmpty }.map { "\($0.id): \($0.message)" } }
 }

@@ -12,7 +12,7 @@ import Testing
     private static let bytes = [UInt8](0..<32)
     private static let text = GossipKeyText.base64(bytes)
 
-    @Test func fingerprintIsTheBeginningOfTheDigest() {
+    @Test func fingerprintIsSHA256Prefix() {
         // sha256sum of the 32 bytes 00 01 … 1f.
         #expect(GossipKey(Self.bytes)?.fingerprint == "630dcd2966c43366")
     }
@@ -33,7 +33,7 @@ import Testing
         }
     }
 
-    @Test func aKeyInAFileIsReadFromThere() async throws {
+    @Test func readsGossipKeyFromFile() async throws {
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write("\(Self.text)\n".utf8, to: "\(directory)/key")
             let found = try GossipKeySource.load("\(directory)/key", file: KeyringFile(path: "\(directory)/keys.json"))
@@ -41,7 +41,7 @@ import Testing
         }
     }
 
-    @Test func changesOfTheClusterPrecedeTheFlag() async throws {
+    @Test func keyringFileTakesPrecedenceOverFlag() async throws {
         try await TemporaryDirectory.with { directory in
             let file = KeyringFile(path: "\(directory)/keys.json")
             let newer = try #require(GossipKey([UInt8](repeating: 7, count: 16)))
@@ -54,8 +54,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("short", "neither base64 nor hexadecimal"), ("c2hvcnQ=", "5 bytes, and a key has 16, 24 or 32"),
-        ("/no/such/file", "nor is it a file that is there"),
+        ("short", "neither base64 nor hexadecimal"), ("c2hvcnQ=", "5 bytes, but must have 16, 24 or 32"),
+        ("/no/such/file", "no file has that path"),
     ])
     func invalidKeysAreRejectedAndNotShown(_ text: String, _ reason: String) async throws {
         try await TemporaryDirectory.with { directory in
@@ -68,7 +68,7 @@ import Testing
     }
 
     @Test(arguments: ["", "{}", "[1]", "[\"c2hvcnQ=\"]", "[]", "\u{0}"])
-    func aDamagedKeyringIsNamed(_ content: String) async throws {
+    func errorNamesDamagedKeyringFile(_ content: String) async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/keys.json"
             try TemporaryDirectory.write(content.utf8, to: path)
@@ -89,7 +89,7 @@ import Testing
         #expect(try announcement.metadata().bytes == bytes)
     }
 
-    @Test func labelsThatDoNotFitAreLeftOutAndNamed() throws {
+    @Test func oversizedLabelsAreDroppedAndReported() throws {
         let long = String(repeating: "x", count: 200)
         let announcement = NodeAnnouncement(
             address: "10.0.0.1:9000",
@@ -100,7 +100,7 @@ import Testing
         #expect(NodeAnnouncement(metadata: bytes).labels.dictionary.keys.sorted() == ["a", "b", "d"])
     }
 
-    @Test func announcementsOfOthersMayHoldAnything() {
+    @Test func toleratesMalformedAnnouncements() {
         for bytes in [[], [0xFF], [UInt8](repeating: 0x0A, count: 512), Array("role=web".utf8)] {
             #expect(NodeAnnouncement(metadata: bytes).address == "")
         }

@@ -5,7 +5,7 @@ import Testing
 @testable import StellarOrchestrator
 @testable import StellarState
 
-/// The rules of healing, without nodes: the next step for an app, or none.
+/// Tests the rescheduling rules on the planner alone, without nodes.
 struct HealingStepTests {
     private static let ids = (0..<3).map { ContainerID(app: "demo", service: "web", replica: $0) }
 
@@ -49,27 +49,27 @@ struct HealingStepTests {
         ReschedulePlanner.NodeCondition(absence: .seconds(seconds))
     }
 
-    @Test func aNodeIsLostAfterItsTimeAndNotBefore() {
+    @Test func replicaIsRescheduledOnlyAfterLostAfter() {
         #expect(step(app(), [:]) == app())
         #expect(step(app(), ["c": away(29)]) == app())
         let moved = step(app(), ["c": away(30)])
         #expect(moved.assignment[Self.ids[2]] != "c" && moved.moves.keys.map(\.replica) == [2])
         // Nothing moves twice for one failure.
         #expect(step(moved, ["c": away(31)]) == moved)
-        // A daemon that stopped in order may be an upgrade.
+        // A clean shutdown may be an upgrade, so it gets a longer grace period.
         #expect(step(app(), ["c": ReschedulePlanner.NodeCondition(absence: .seconds(59), hasLeft: true)]) == app())
         #expect(step(app(), ["c": ReschedulePlanner.NodeCondition(absence: .seconds(60), hasLeft: true)]) != app())
         #expect(step(app { $0.lostAfter = .zero }, ["c": away(86_400)]).moves.isEmpty)
     }
 
-    @Test func aNodeThatIsBackGetsItsReplicaWhenThatWorksThere() {
+    @Test func replicaMovesBackOnceReadyOnRecoveredNode() {
         let moved = step(app(), ["c": away(30)])
         let justBack = ReschedulePlanner.NodeCondition(presence: .seconds(4))
         #expect(step(moved, ["c": justBack], works: ["c"]) == moved)
         let back = ReschedulePlanner.NodeCondition(presence: ReschedulePlanner.returnDelay)
         #expect(step(moved, ["c": back]) == moved)
         #expect(step(moved, ["c": back], works: ["c"]) == app())
-        // It does not work there for long, or the node is to be emptied: the replica stays where it is.
+        // The replica stays on its new node if it does not become ready on the old one, or if the old one is draining.
         for place in [
             ReschedulePlanner.NodeCondition(presence: ReschedulePlanner.returnLimit),
             ReschedulePlanner.NodeCondition(presence: .seconds(9), schedule: .draining),
@@ -80,11 +80,11 @@ struct HealingStepTests {
         }
     }
 
-    @Test func whatRunsOnceMovesOnlyWhereMostNodesAre() {
+    @Test func onceReplicaMovesOnlyWithAMajority() {
         let once = app { $0.runsOnce = true }
         let here = ReschedulePlanner.NodeCondition()
         let moved = step(once, ["a": here, "b": here, "c": away(30)])
-        // It stays there when its node is back: otherwise both would run it for a moment.
+        // The replica does not move back, because both nodes would briefly run it.
         #expect(moved.assignment[Self.ids[2]] != "c" && moved.ids(on: "c").isEmpty)
         let back = step(
             moved,
@@ -92,7 +92,7 @@ struct HealingStepTests {
             works: ["c"]
         )
         #expect(back.assignment == moved.assignment && back.moves.isEmpty)
-        // It can move on while its former node is still lost.
+        // The replica can move again while its original node is still down.
         let host = moved.assignment[Self.ids[2]] ?? ""
         var parallel = moved
         parallel.app.services[0].update.maxParallel = 2
@@ -106,7 +106,7 @@ struct HealingStepTests {
         #expect(drained.moves[Self.ids[2]]?.runsOn == .neither)
     }
 
-    @Test func fewReplicasMoveAtOnce() {
+    @Test func concurrentMovesAreLimited() {
         let lost = ["b": away(60), "c": away(60)]
         #expect(step(app(), lost, room: 0) == app())
         #expect(step(app(), lost, room: 1).moves.count == 1)
@@ -114,7 +114,7 @@ struct HealingStepTests {
         #expect(moved.assignment.slots(on: "a").count == 3 && Set(moved.moves.values.map(\.from)) == ["b", "c"])
     }
 
-    @Test func aDrainedNodeKeepsItsReplicaUntilTheNewOneWorks() throws {
+    @Test func drainKeepsOldReplicaUntilNewOneIsReady() throws {
         let draining = ["b": ReschedulePlanner.NodeCondition(schedule: .draining)]
         let moving = step(app { $0.update.maxParallel = 1 }, draining)
         let target = try #require(moving.assignment[Self.ids[1]])
@@ -123,7 +123,7 @@ struct HealingStepTests {
         let moved = step(moving, draining, works: [target])
         #expect(moved.moves.isEmpty && moved.ids(on: "b").isEmpty)
 
-        // One that stops first is on neither node until nothing is left of the old one.
+        // A stop-first replica runs on neither node until its old container is gone.
         let stopping = step(app { $0.update.order = .stopFirst }, draining)
         #expect(["a", "b", "c"].allSatisfy { !stopping.ids(on: $0).contains(Self.ids[1]) })
         #expect(step(stopping, draining, works: [target]) == stopping)
@@ -131,7 +131,7 @@ struct HealingStepTests {
         #expect(["a", "c"].contains { started.ids(on: $0).contains(Self.ids[1]) })
     }
 
-    @Test func replicasThatBelongToTheirNodeStayUntilItIsForgotten() {
+    @Test func pinnedReplicasStayUntilNodeIsForgotten() {
         let data = Mount(type: "bind", source: "/srv", destination: "/data")
         let app = app { $0.mounts = [data] }
         #expect(step(app, ["c": away(600)]) == app)
@@ -140,7 +140,7 @@ struct HealingStepTests {
         #expect(step(app, ["c": forgotten]).assignment.slots(on: "c").isEmpty)
     }
 
-    @Test func aNodeIsAwayFromItsLastSignOn() {
+    @Test func downtimeCountsFromLastSeen() {
         let start = ContinuousClock.now
         var absences = NodeAbsences(now: start)
         func dead(_ name: String, seen ago: Int) -> [NodeView] {
@@ -151,17 +151,17 @@ struct HealingStepTests {
         #expect(absences.absence(of: "b", now: start) == .seconds(5))
         #expect(absences.absence(of: "b", now: start + .seconds(30)) == .seconds(35))
         #expect(absences.absence(of: "a", now: start) == nil)
-        // One that has never been seen may still start after a power failure.
+        // A node that has not been seen yet may still be booting after a power failure.
         absences.update([NodeView.unknown("c")], troubled: [], now: start)
         #expect(absences.absence(of: "c", now: start) == .zero - NodeAbsences.startGrace)
-        // It is there, and cannot run containers.
+        // The node is up but cannot run containers.
         absences.update(NodeView.all([], own: Node(id: "a")), troubled: ["a"], now: start)
         #expect(absences.absence(of: "a", now: start + .seconds(9)) == .seconds(9))
         absences.update(NodeView.all([], own: Node(id: "a")), troubled: [], now: start + .seconds(10))
         #expect(absences.presence(of: "a", now: start + .seconds(12)) == .seconds(2))
     }
 
-    @Test func theNextReplicaStopsWhenTheOneBeforeWorksOnItsNewNode() throws {
+    @Test func nextReplicaStopsOnlyAfterPreviousMoveIsReady() throws {
         var crowded = app { ($0.update.order, $0.update.maxParallel) = (.stopFirst, 1) }
         for id in Self.ids { crowded.assignment[id] = "b" }
         let draining = ["b": ReschedulePlanner.NodeCondition(schedule: .draining)]
@@ -171,7 +171,7 @@ struct HealingStepTests {
         #expect(step(starting, draining, works: ["a", "c"]).ids(on: "b").count == 1)
     }
 
-    @Test func aFullNodeKeepsAGlobalServiceOffNoOtherNode() {
+    @Test func fullNodeDoesNotBlockGlobalServiceOnOtherNodes() {
         let global = app { ($0.isGlobal, $0.resources) = (true, Resources(memory: 1 << 30)) }
         let nodes = ["a", "b", "c", "full", "new"].map { name in
             Node(
@@ -194,7 +194,7 @@ struct HealingStepTests {
         #expect(planner.plan(global).nodes(of: "web") == ["a", "b", "c", "new"])
     }
 
-    @Test func aReplacementThatWorksStaysIfTheServiceSaysSo() throws {
+    @Test func keepReplacementPolicyKeepsReadyReplacement() throws {
         let original = app { $0.onReturn = .keepReplacement }
         let moved = step(original, ["c": away(30)])
         #expect(

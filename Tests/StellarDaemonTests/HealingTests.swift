@@ -11,7 +11,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Replicas that leave lost nodes and those that are to be emptied, on several nodes with real stores, coordinators and reconcilers.
+/// Tests rescheduling from failed and draining nodes, with real stores, orchestrators and reconcilers.
 @Suite(.timeLimit(.minutes(10)))
 struct HealingTests {
     private func app(_ replicas: Int = 3, _ change: (inout Service) -> Void = { _ in }) -> App {
@@ -33,7 +33,7 @@ struct HealingTests {
         try #require(try nodes[node].reconciler.cache.current.apps["demo"])
     }
 
-    @Test func replicasOfALostNodeRunElsewhereUntilItIsBack() async throws {
+    @Test func replicasAreRescheduledUntilTheirNodeRecovers() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app()) { _ in }
             #expect(nodes.running == spread)
@@ -49,16 +49,16 @@ struct HealingTests {
                     ? true : nil
             }
             let why = try await nodes["n2"].view.why("demo.web.2")
-            #expect(why.contains { $0.contains(" from n3 ") && $0.contains("; decided by n") }, "\(why)")
+            #expect(why.contains { $0.contains(" from n3 ") && $0.contains("; rescheduled by n") }, "\(why)")
             nodes.bringBack("n3")
             try await eventually("it has its replica again") { nodes.running == spread ? true : nil }
-            // It ran there all the time.
+            // The replica never stopped on its original node.
             #expect(try nodes["n3"].host.pid("demo.web.2") == pid)
             #expect(try desired(nodes).moves.isEmpty)
         }
     }
 
-    /// One node after the other: each replica has one home.
+    /// Nodes fail one after another, and each replica must run on exactly one node.
     @Test func theLastNodeRunsEverything() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app()) { _ in }
@@ -72,9 +72,9 @@ struct HealingTests {
         }
     }
 
-    /// Data stays on its node, and so does what people pinned or excepted.
+    /// Replicas stay on their node if they have local data, are pinned, or have rescheduling turned off.
     @Test(arguments: [0, 1, 2])
-    func whatBelongsToItsNodeStays(kind: Int) async throws {
+    func pinnedReplicasAreNotRescheduled(kind: Int) async throws {
         try await FakeNodes.withGossip { nodes in
             let app = app(1) { service in
                 switch kind {
@@ -92,11 +92,11 @@ struct HealingTests {
             try await Task.sleep(for: .seconds(3))
             #expect(live(nodes, without: "n2").isEmpty)
             let why = try await nodes["n1"].view.why("demo")
-            #expect(why.contains { $0.contains("It does not move, as ") }, "\(why)")
+            #expect(why.contains { $0.contains("It is not rescheduled, because ") }, "\(why)")
         }
     }
 
-    @Test func aCommandCountsMoreThanWhatHealingDecidesElsewhere() async throws {
+    @Test func commandOverridesConcurrentRescheduling() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app()) { _ in }
             nodes.takeDown("n3")
@@ -109,7 +109,7 @@ struct HealingTests {
         }
     }
 
-    @Test func aDrainedNodeIsEmptiedWithoutAGap() async throws {
+    @Test func drainCausesNoDowntime() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app(6)) { _ in }
             try await nodes["n1"].apps.maintenance.setSchedule(of: "n2", .draining)
@@ -123,7 +123,7 @@ struct HealingTests {
             try await eventually("the other nodes see that") {
                 try await nodes["n3"].apps.maintenance.replicas(on: "n2").isEmpty ? true : nil
             }
-            // It gets nothing until people say so.
+            // The node gets no replicas until it is uncordoned.
             try await nodes["n3"].apps.scale("demo", to: 8) { _ in }
             #expect(nodes.running["n2"] == nil)
             try await nodes["n3"].apps.maintenance.setSchedule(of: "n2", nil)
@@ -137,21 +137,21 @@ struct HealingTests {
         }
     }
 
-    @Test func nobodyIsAdvisedToForgetANodeThatWasForgotten() async throws {
+    @Test func whyDoesNotSuggestForgettingAForgottenNode() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app(1) { $0.node = "n2" }) { _ in }
             nodes.takeDown("n2")
             let advice = try await nodes["n1"].view.why("demo").last ?? ""
-            #expect(advice.hasSuffix("If n2 does not come back: sctl cluster forget --move-apps n2."), "\(advice)")
+            #expect(advice.hasSuffix("If n2 is gone for good, run: sctl cluster forget --move-apps n2."), "\(advice)")
             for value in [[UInt8(1)], nil] {
                 try await nodes["n1"].store.write([StoreChange(Tables.nodeInfo.storeKey("n2"), value)])
             }
             let later = try await nodes["n1"].view.why("demo").last ?? ""
-            #expect(later.contains("n2 was forgotten. To move it, ") && !later.contains("sctl"), "\(later)")
+            #expect(later.contains("n2 was forgotten. To move the replica, ") && !later.contains("sctl"), "\(later)")
         }
     }
 
-    /// The new one starts when nothing is left of the old one.
+    /// The new replica starts only after the old one is gone.
     @Test func aServiceThatStopsFirstNeverRunsTwice() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app(1) { $0.update.order = .stopFirst }) { _ in }
@@ -165,7 +165,7 @@ struct HealingTests {
         }
     }
 
-    @Test func aGlobalServiceRunsOnEachNodeAlsoOnOneThatComesLater() async throws {
+    @Test func globalServiceRunsOnNodesThatJoinLater() async throws {
         try await FakeNodes.withGossip { nodes in
             nodes.takeDown("n3")
             try await nodes["n1"].apps.create(app(1) { $0.isGlobal = true }) { _ in }
@@ -176,7 +176,7 @@ struct HealingTests {
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.scale("demo", to: 1) { _ in }
             }
-            #expect(error?.message.contains("one replica on each node") == true)
+            #expect(error?.message.contains("one replica per node") == true)
             // The second step of a scale that began before the create.
             let (record, input) = (try desired(nodes), PlacementInput(nodes: [Node(id: "n1")]))
             let inputs = AppCommand.Inputs(digests: [:], placement: input, now: 0, isRestricted: false)
@@ -186,7 +186,7 @@ struct HealingTests {
         }
     }
 
-    @Test func anAppGoesBackToAVersionOfItsHistory() async throws {
+    @Test func rollbackRestoresAVersionFromHistory() async throws {
         try await FakeNodes.withGossip { nodes in
             func version(_ number: Int) -> App { app { $0.process.env = ["VERSION=\(number)"] } }
             for number in 1...3 { try await nodes["n1"].apps.create(version(number)) { _ in } }
@@ -211,7 +211,7 @@ struct HealingTests {
         }
     }
 
-    /// A version that did not work is in the history, and only who names it gets it again.
+    /// A failed version stays in the history, but a rollback skips it by default.
     @Test func aRollbackSkipsVersionsThatFailed() async throws {
         try await FakeNodes.withGossip { nodes in
             func version(_ number: Int) -> App { app { $0.process.env = ["VERSION=\(number)"] } }
@@ -229,7 +229,7 @@ struct HealingTests {
         }
     }
 
-    @Test func whyNamesTheAppThatKeepsAHostAfterASplit() async throws {
+    @Test func whyReportsHostNameConflictAfterPartition() async throws {
         try await FakeNodes.with { nodes in
             for (name, node, other) in [("a", "n1", "n2"), ("b", "n2", "n1")] {
                 var app = app(1) {
@@ -244,7 +244,8 @@ struct HealingTests {
             }
             try await nodes.exchangeAll()
             try await eventually("the newer app says so") {
-                try await nodes["n2"].view.why("b").joined().contains("serves shop.test for a,") ? true : nil
+                try await nodes["n2"].view.why("b").joined().contains("routes shop.test to the older app a.")
+                    ? true : nil
             }
         }
     }

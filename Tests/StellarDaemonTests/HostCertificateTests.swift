@@ -7,7 +7,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// Certificates as Caddy's files have them, and its log.
+/// Tests reading certificates and errors from Caddy's files.
 struct HostCertificateTests {
     private func routes(_ hosts: [String]) -> ProxyRoutes {
         var service = Service(name: "web", image: "i")
@@ -26,7 +26,7 @@ struct HostCertificateTests {
             + #""identifier":"\#(host)","issuer":"ca","error":"\#(reason)"}"#
     }
 
-    @Test func newErrorsAreFoundOnce() async throws {
+    @Test func newLogErrorsAreReportedOnce() async throws {
         try await TemporaryDirectory.with { folder in
             let path = "\(folder)/caddy.log"
             var log = CaddyLog(directory: folder)
@@ -41,13 +41,13 @@ struct HostCertificateTests {
             try TemporaryDirectory.write(lines.joined(separator: "\n").utf8, to: path)
             #expect(log.news().map(\.host) == ["new.org"])
             #expect(log.news().isEmpty)
-            // The file was rolled.
+            // The log was rotated.
             try TemporaryDirectory.write(failure("next.org", at: 4, "why").utf8, to: path)
             #expect(log.news().map(\.error) == ["why"])
         }
     }
 
-    @Test func theLatestFailureOfAHostWithoutACertificateIsNamed() async throws {
+    @Test func missingCertificateReportsLatestOrderFailure() async throws {
         try await TemporaryDirectory.with { folder in
             let routes = routes(["shop.org", "new.org", "*.open.org"])
             #expect(HostCertificate.problem(routes, in: folder) == nil)

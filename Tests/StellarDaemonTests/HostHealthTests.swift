@@ -3,7 +3,7 @@ import Testing
 @testable import StellarDaemon
 
 @Suite struct HostHealthTests {
-    @Test func memoryIsParsedFromTheKernelsForm() {
+    @Test func meminfoIsParsed() {
         let memory = HostHealth.Memory(
             meminfo: """
                 MemTotal:       24684412 kB

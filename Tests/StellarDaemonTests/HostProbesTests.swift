@@ -9,7 +9,7 @@ import Testing
 @testable import StellarAgent
 @testable import StellarDaemon
 
-/// Checks over the network, of real servers.
+/// Tests network health checks against real servers.
 @Suite(.requires(.busybox), .timeLimit(.minutes(10))) struct HostProbesTests {
     private func finding(_ probe: HealthCheck.Probe, timeout: Duration = .seconds(20)) async -> ProbeResult {
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
@@ -21,7 +21,7 @@ import Testing
         )
     }
 
-    @Test func connectionsAndResponses() async throws {
+    @Test func tcpAndHTTPChecksEvaluateResponses() async throws {
         try await TemporaryDirectory.with { folder in
             let port = try LoopbackPort.free()
             try TemporaryDirectory.write("all is well\n".utf8, to: "\(folder)/index.html")
@@ -38,14 +38,14 @@ import Testing
             let missing = await finding(.http(port: port, path: "/x"))
             #expect(missing == .unhealthy("GET /x on port \(port): status 404"))
             let other = await finding(.http(.init(port: port, body: "ill")))
-            #expect(other == .unhealthy("GET / on port \(port): no \"ill\" in the response"))
+            #expect(other == .unhealthy("GET / on port \(port): the response does not contain \"ill\""))
         }
     }
 
-    @Test func whatIsNotThere() async throws {
+    @Test func checksFailIfNothingIsListening() async throws {
         let port = try LoopbackPort.free()
-        #expect(await finding(.tcp(port: port)) == .unhealthy("no connection to port \(port)"))
-        #expect(await finding(.http(port: port, path: "/")) == .unhealthy("GET / on port \(port): no connection"))
+        #expect(await finding(.tcp(port: port)) == .unhealthy("cannot connect to port \(port)"))
+        #expect(await finding(.http(port: port, path: "/")) == .unhealthy("GET / on port \(port): cannot connect"))
         guard case .unhealthy = await finding(.grpc(port: port, service: ""), timeout: .seconds(1)) else {
             Issue.record("a gRPC server that is not there is healthy")
             return
@@ -53,14 +53,14 @@ import Testing
         #expect(await finding(.exec(command: ["true"])) == .unknown)
     }
 
-    @Test func servicesOfGRPC() async throws {
+    @Test func grpcCheckReportsServiceStatus() async throws {
         let health = RPCHealth()
         health.set(.notServing, for: "shop.Cart")
         let server = RPCServer(services: [health.service])
         guard case .tcp(_, let number) = try await server.bind(.tcp(host: "127.0.0.1", port: 0)) else { return }
         let port = UInt16(number)
         #expect(await finding(.grpc(port: port, service: "")) == .healthy)
-        let words = "gRPC health of shop.Cart on port \(port): notServing"
+        let words = "gRPC health check of shop.Cart on port \(port): notServing"
         #expect(await finding(.grpc(port: port, service: "shop.Cart")) == .unhealthy(words))
         // It accepts connections, and never answers in HTTP/1.
         guard case .unhealthy = await finding(.http(port: port, path: "/"), timeout: .seconds(1)) else {

@@ -100,7 +100,7 @@ import Testing
 
     // MARK: Changes
 
-    @Test func replacedDataCanBeBroughtBack() async throws {
+    @Test func replacedDataCanBeRestoredFromTrash() async throws {
         try await TemporaryDirectory.with { folder in
             let host = host("\(folder)/volumes")
             try await host.install(.empty, as: status(), displaced: .none)
@@ -173,7 +173,7 @@ import Testing
         }
     }
 
-    @Test func aFullDiskStillTakesStatusesAndTrash() async throws {
+    @Test func statusAndTrashWorkOnAFullDisk() async throws {
         try await TemporaryDirectory.with { folder in
             try await shell(in: "/", "mount -t tmpfs -o size=4m tmpfs '\(folder)'")
             defer { umount2(folder, Int32(MNT_DETACH)) }

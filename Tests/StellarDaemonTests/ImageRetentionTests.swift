@@ -21,7 +21,7 @@ struct ImageRetentionTests {
         return Set(retention.expired(unused).map { "\($0.path):\($0.tag ?? "")" })
     }
 
-    @Test func unusedImagesGoByCountAgeAndDiskPressure() throws {
+    @Test func unusedImagesAreRemovedByCountAgeAndDiskPressure() throws {
         let images = [
             ("r.test/a:1", 0), ("r.test/a:2", 0), ("r.test/a:3", 0), ("r.test/a:4", 600), ("r.test/b:1", 8 * Self.day),
         ]
@@ -66,7 +66,7 @@ struct ImageRetentionTests {
         ("pushed.stellar/web:1", "web:1"),
         ("r.test:5000/web:1", "r.test-5000/web:1"),
     ])
-    func aPushedImageIsNamedBelowItsApp(name: String, pushed: String) throws {
+    func pushedImageIsNamespacedByApp(name: String, pushed: String) throws {
         let image = try ImageReference.parse(name).pushed(for: "shop")
         #expect(image?.description == "shop.pushed.stellar/\(pushed)" && image?.owner == "shop")
     }

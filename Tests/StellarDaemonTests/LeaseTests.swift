@@ -7,14 +7,14 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// The rules by which a replica runs on one node at most.
+/// Tests the lease rules that keep a replica from running on more than one node.
 @Suite struct LeaseTests {
     private static let slot = ContainerID(app: "shop", service: "db", replica: 0)
     private static let term = Duration.seconds(30)
 
     private static func at(_ seconds: Int64) -> MonotonicTime { MonotonicTime(nanoseconds: seconds * 1_000_000_000) }
 
-    /// Claims at a node whose memory begins at 0, and returns what it refuses.
+    /// Requests leases from a node that started at time 0, and returns the refusals.
     private func claim(
         _ grants: inout LeaseGrants,
         _ node: String,
@@ -26,7 +26,7 @@ import Testing
         return grants.claim([claim], by: node, sent: Self.at(seconds), now: Self.at(seconds))[Self.slot]
     }
 
-    @Test func aSlotIsGrantedToOneNodeAtATime() {
+    @Test func leaseIsGrantedToOneNodeAtATime() {
         var grants = LeaseGrants(since: Self.at(0))
         #expect(claim(&grants, "a", at: 100) == nil)
         #expect(claim(&grants, "b", at: 110) == "a")
@@ -36,7 +36,7 @@ import Testing
         #expect(claim(&grants, "a", at: 151) == "b")
     }
 
-    @Test func aSlotThatIsGivenBackIsFree() {
+    @Test func releasedLeaseCanBeGrantedAgain() {
         var grants = LeaseGrants(since: Self.at(0))
         #expect(claim(&grants, "a", at: 100) == nil)
         #expect(claim(&grants, "b", at: 101, term: .zero) == nil)
@@ -45,7 +45,7 @@ import Testing
         #expect(claim(&grants, "b", at: 104) == nil)
     }
 
-    @Test func anOldRequestShortensNothing() {
+    @Test func staleRequestDoesNotShortenLease() {
         var grants = LeaseGrants(since: Self.at(0))
         #expect(claim(&grants, "a", at: 1000, term: .seconds(600)) == nil)
         let late = LeaseClaim(slot: Self.slot, term: Self.term)
@@ -58,7 +58,7 @@ import Testing
         #expect(claim(&grants, "b", at: 1131) == nil)
     }
 
-    @Test func anOldRequestGivesNothingBack() {
+    @Test func staleRequestDoesNotReleaseLease() {
         var grants = LeaseGrants(since: Self.at(0))
         #expect(claim(&grants, "a", at: 100) == nil)
         let late = LeaseClaim(slot: Self.slot, term: .zero)
@@ -66,8 +66,8 @@ import Testing
         #expect(claim(&grants, "b", at: 102) == "a")
     }
 
-    /// It may have granted the slot to another node before it forgot everything.
-    @Test func aNodeThatHasJustStartedGrantsNothingNew() {
+    /// The node may have granted the lease to another node before it lost its state.
+    @Test func newlyStartedNodeGrantsNoNewLeases() {
         var grants = LeaseGrants(since: Self.at(0))
         #expect(claim(&grants, "a", at: 10) == "")
         #expect(claim(&grants, "a", at: 10, isHeld: true) == nil)
@@ -75,7 +75,7 @@ import Testing
         #expect(claim(&later, "a", at: 30) == nil)
     }
 
-    @Test func grantsSurviveTheDaemon() throws {
+    @Test func grantsSurviveDaemonRestart() throws {
         var grants = LeaseGrants(since: Self.at(5))
         #expect(claim(&grants, "node with spaces", at: 100) == nil)
         #expect(LeaseGrants(text: grants.text) == grants)
@@ -92,10 +92,10 @@ import Testing
         #expect(!vote(["a": [:], "b": [:], "stranger": [:]]).isGranted(Self.slot))
         let refused = vote(["a": [:], "b": [:], "c": [Self.slot: "d"]])
         #expect(!refused.isGranted(Self.slot))
-        #expect(refused.objection(to: Self.slot).contains("may still run on d"))
-        // One that has it itself counts more than all others.
+        #expect(refused.objection(to: Self.slot).contains("may still be running on d"))
+        // A node that runs the replica itself overrides the majority.
         #expect(!vote(["a": [:], "b": [:], "c": [:], "d": [Self.slot: "d"]]).isGranted(Self.slot))
-        #expect(vote(["a": [:]]).objection(to: Self.slot).contains("only 1 of 4 nodes respond"))
+        #expect(vote(["a": [:]]).objection(to: Self.slot).contains("only 1 of 4 nodes are reachable"))
     }
 
     /// Other nodes that can be cut off.
@@ -127,7 +127,7 @@ import Testing
         try await leases.acquire(Self.slot, term: .seconds(4))
         let run = Task { await leases.run { news.continuation.yield($0) } }
         defer { run.cancel() }
-        // Longer than its term: it is renewed.
+        // Run for longer than the term, so that the lease must be renewed.
         try await Task.sleep(for: .seconds(5))
         #expect(await leases.has(Self.slot))
         others.isCut.withLock { $0 = true }
@@ -139,7 +139,7 @@ import Testing
     }
 
     /// A daemon was stopped for longer than the lease, between any two steps of a start.
-    @Test func nothingStartsWithALeaseThatIsOver() async throws {
+    @Test func replicaDoesNotStartWithExpiredLease() async throws {
         let others = Others()
         let time = Mutex(Self.at(1000))
         let clock = HostClock(

@@ -6,7 +6,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// Messages between programs.
+/// Tests the publish/subscribe bus.
 @Suite struct MessageBusTests {
     @Test(arguments: [
         ("a.b", "a.b", true), ("a.b", "a.b.c", false), ("a.*", "a.b", true), ("a.*", "a", false),
@@ -39,7 +39,7 @@ import Testing
         #expect(try await other.next()?.subject == "x")
     }
 
-    @Test func aSlowSubscriberLosesItsSubscriptionAlone() async throws {
+    @Test func disconnectsOnlyTheSlowSubscriber() async throws {
         let bus = MessageBus()
         let slow = try bus.subscribe(to: ">")
         for _ in 0...MessageBus.maximumWaiting { bus.deliver(.with { $0.subject = "a" }) }
@@ -58,7 +58,7 @@ import Testing
             #expect(throws: ClusterError.self) { try bus.subscribe(to: "a") }
             #expect(all.count == MessageBus.maximumSubscribers)
         }
-        // Those places are free again.
+        // The subscriber slots are free again.
         _ = try bus.subscribe(to: "a")
         let large = EventsMessage.with { message in
             (message.subject, message.data.value) = ("a", .init(count: MessageBus.maximumBytes + 1))

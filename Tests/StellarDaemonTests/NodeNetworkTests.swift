@@ -12,8 +12,8 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// How a node claims its subnet, yields it, and makes routes to other nodes: on real stores, with a clock that only the test
-/// moves. The repair period is a day, so each reconcile follows from a change.
+/// Tests subnet claims and routes with real stores and a manual clock. The repair period is a day, so every reconcile
+/// is triggered by a change.
 @Suite(.timeLimit(.minutes(10)))
 struct NodeNetworkTests {
     private static let first = IPv4Subnet(containing: IPv4Address(172, 16, 0, 0), prefixLength: 22)
@@ -180,8 +180,8 @@ struct NodeNetworkTests {
         }
     }
 
-    /// Docker's bridge is in the network: no container could be reached there.
-    @Test func aNodeLeavesOutWhatItsHostUsesItself() async throws {
+    /// Docker's bridge overlaps the cluster network, so containers in that range would be unreachable.
+    @Test func nodeAvoidsNetworksUsedByItsHost() async throws {
         try await with { pair in
             let (first, second) = (try #require(Self.first), try #require(Self.second))
             pair.host.set(foreign: [ForeignNetwork(subnet: first, link: "docker0")])
@@ -192,7 +192,7 @@ struct NodeNetworkTests {
                 pair.clock.advance(by: SubnetClaims.objectionTime)
                 try await expect(node, .held(second))
                 #expect(await node.problems().isEmpty)
-                // One that came later is a problem: containers have those addresses.
+                // An overlap that appears later is a problem, because containers already have those addresses.
                 pair.host.set(foreign: [ForeignNetwork(subnet: second, link: "docker1")])
                 try await eventually("it is a problem") {
                     try await node.evaluateClaim()
@@ -202,7 +202,7 @@ struct NodeNetworkTests {
         }
     }
 
-    @Test func containersGetASmallLinksPacketSizeAndReachOtherNodes() async throws {
+    @Test func containersInheritSmallLinkMTUAndReachOtherNodes() async throws {
         try await with { pair in
             pair.host.set(HostLink(name: "eth0", mtu: 1400, isConnected: true))
             let node = try await pair.node()
@@ -260,7 +260,7 @@ struct NodeNetworkTests {
         }
     }
 
-    @Test func nodesWithOtherOverlaySettingsAreNamed() {
+    @Test func overlayMismatchIsReported() {
         let address = IPv4Address(10, 0, 0, 2)
         let own = NetworkStatus(address: address, mode: .vxlan(networkID: 5, port: 4789), mtu: 1500)
         let alike = NetworkStatus(address: IPv4Address(10, 0, 0, 3), mode: .vxlan(networkID: 5, port: 4789), mtu: 9000)
@@ -317,7 +317,7 @@ struct NodeNetworkTests {
                     try await pair.a.write([claim, StoreChange(Tables.nodeNetwork.storeKey("a"), status)])
                     try await eventually("\(address)") { routes() == ["172.16.8.0/22 via \(address)"] ? true : nil }
                 }
-                // Each node reports the largest packet of its link.
+                // Each node reports its link's MTU.
                 #expect(pair.host.plan?.routes.map(\.mtu) == [1400])
                 let reported = NetworkStatus(address: IPv4Address(10, 0, 0, 2), mode: .routes, mtu: 1500)
                 try await eventually("this node reports its own") { pair.a.network(of: "b") == reported ? true : nil }
@@ -330,7 +330,7 @@ struct NodeNetworkTests {
     }
 
     /// Without an address there are no routes, and gossip does not know node c.
-    @Test func containersAreKeptOutBeforeTheyHaveASubnetAndWithoutRoutes() async throws {
+    @Test func guardRulesApplyBeforeSubnetAndRoutes() async throws {
         try await with { pair in
             let node = try await pair.node(address: nil)
             try await node.load()
@@ -350,7 +350,7 @@ struct NodeNetworkTests {
     }
 
     /// Containers have IPv4 addresses, so the routes to them lead to IPv4 addresses of hosts.
-    @Test func aHostWithoutAnIPv4AddressReportsItAsAProblemWhereThereAreOtherNodes() async throws {
+    @Test func missingIPv4AddressIsAProblemIfNodeHasPeers() async throws {
         try await with { pair in
             let node = try await pair.node(address: nil)
             try await running(node) {
@@ -380,7 +380,7 @@ private final class FakeSubnetHost: SubnetPort {
 
     private let state = Mutex(State())
 
-    /// The subnets that it used, in their order.
+    /// The subnets that were configured, in order.
     var used: [IPv4Subnet] { state.withLock { $0.used } }
     /// The subnet whose gateway serves names.
     var names: IPv4Subnet? { state.withLock { $0.names } }
@@ -422,10 +422,10 @@ private final class FakeSubnetHost: SubnetPort {
         state.withLock { ($0.reachable, $0.guards) = (reachable, guards) }
     }
 
-    /// The largest packet of containers.
+    /// The containers' MTU.
     var mtu: UInt32? { state.withLock { $0.mtu } }
     var guards: NodeGuards { state.withLock { $0.guards } }
-    /// What containers reach without masquerade.
+    /// The subnets that containers reach without masquerading.
     var reachable: [IPv4Subnet] { state.withLock { $0.reachable } }
 
     func serveNames(on subnet: IPv4Subnet) async { state.withLock { $0.names = subnet } }

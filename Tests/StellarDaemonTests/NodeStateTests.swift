@@ -69,7 +69,7 @@ struct NodeStateTests {
         }
     }
 
-    @Test func aSubnetChangeReplacesAddressesForGood() async throws {
+    @Test func subnetChangePermanentlyReplacesAddresses() async throws {
         try await with { database in
             let first = try await allocator(database)
             _ = try await first.allocate(["a", "b"], node: "n")
@@ -104,7 +104,7 @@ struct NodeStateTests {
         }
     }
 
-    @Test func exhaustionAndUnknownNodesHaveTheirCodes() async throws {
+    @Test func exhaustionAndUnknownNodeReturnCorrectErrorCodes() async throws {
         try await with { database in
             let addresses = try await allocator(database, "10.0.0.0/29")
             let full = await #expect(throws: AddressError.self) {
@@ -127,7 +127,7 @@ struct NodeStateTests {
         }
     }
 
-    @Test func recordsOfPeopleAreStoredAndTakePrecedence() async throws {
+    @Test func userDNSRecordsAreStoredAndTakePrecedence() async throws {
         try await with { database in
             let options = Record.SRVOptions(service: "web", protocol: "tcp", port: 80)
             let made = [
@@ -156,8 +156,8 @@ struct NodeStateTests {
         }
     }
 
-    /// A node whose disk is full does not get the report.
-    @Test func aProcessWhoseEndIsNotReportedGetsRequestsAgain() async throws {
+    /// A node with a full disk cannot store the exit report.
+    @Test func replicaServesAgainIfItsExitIsNeverReported() async throws {
         try await with { database in
             let directory = ServiceDirectory(store: try await ReplicatedStore.alone(database, node: "n"))
             let (id, now) = (ContainerID(app: "a", service: "s", replica: 0), ContinuousClock.now)

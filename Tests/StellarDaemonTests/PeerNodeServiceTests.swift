@@ -10,7 +10,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// `io.stellar.peer.v1.Node`, as another daemon calls it: each method does the share of the called node alone.
+/// Tests `io.stellar.peer.v1.Node`, whose methods act only on the called node.
 @Suite(.timeLimit(.minutes(5)))
 struct PeerNodeServiceTests {
     private static func key(_ byte: UInt8) throws -> GossipKey {
@@ -48,7 +48,7 @@ struct PeerNodeServiceTests {
         }
     }
 
-    @Test func forgetChangesTheCalledNodeAlone() async throws {
+    @Test func forgetAffectsOnlyCalledNode() async throws {
         let dead = try FakeClusterNode.member("dead", api: "", state: .dead)
         try await FakeClusterNode.with(["a", "b"], others: [dead]) { nodes in
             let peer = try #require(nodes["b"]?.client.peerNode)
@@ -60,7 +60,7 @@ struct PeerNodeServiceTests {
         }
     }
 
-    @Test func keysChangeOnTheCalledNodeAlone() async throws {
+    @Test func keyChangeAffectsOnlyCalledNode() async throws {
         let (old, new) = (try Self.key(1), try Self.key(2))
         try await FakeClusterNode.with(["a", "b"], keys: ["a": Keyring(old), "b": Keyring(old)]) { nodes in
             let (a, b) = (try #require(nodes["a"]?.client.peerNode), try #require(nodes["b"]?.client.peerNode))
@@ -104,7 +104,7 @@ struct PeerNodeServiceTests {
         }
     }
 
-    @Test func roundTripsAreThoseOfTheCalledNode() async throws {
+    @Test func returnsRoundTripsOfCalledNode() async throws {
         try await FakeClusterNode.with(["a", "b"]) { nodes in
             nodes["b"]?.gossip.set(roundTrips: ["c": .milliseconds(1500), "a": .microseconds(250)])
             let measured = try #require(try await nodes["b"]?.client.peerNode.roundTrips())
@@ -115,7 +115,7 @@ struct PeerNodeServiceTests {
         }
     }
 
-    @Test func storeStatusIsThatOfTheCalledNode() async throws {
+    @Test func returnsStoreStatusOfCalledNode() async throws {
         try await FakeClusterNode.with(["a", "b"]) { nodes in
             let b = try #require(nodes["b"])
             let written = try await b.store.write([StoreChange(StoreBucket.apps, "shop", [1])])
@@ -126,7 +126,7 @@ struct PeerNodeServiceTests {
         }
     }
 
-    @Test func quarantineChangesOnTheCalledNodeAlone() async throws {
+    @Test func quarantineChangeAffectsOnlyCalledNode() async throws {
         let stamp = StoreStamp(milliseconds: StoreStamp.latest.milliseconds + 1, counter: 0)
         let shop = StoreEntry(StoreKey(StoreBucket.apps, "shop"), [1], stamp: stamp, origin: "z")
         try await FakeClusterNode.with(["a", "b"]) { nodes in
@@ -138,7 +138,7 @@ struct PeerNodeServiceTests {
             #expect(
                 await code { try await b.client.peerNode.changeQuarantine(.with { $0.ids = ids }) } == .invalidArgument
             )
-            // It is no id, so the node ignores it.
+            // This is not a write id, so the node ignores it.
             try await b.client.peerNode.changeQuarantine(
                 .with {
                     $0.change = .drop

@@ -8,7 +8,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// A connection that breaks makes gossip look at a node.
+/// Tests that a broken connection makes gossip probe a node.
 @Suite(.timeLimit(.minutes(10)))
 struct PeerWatcherTests {
     private static func members(_ names: [String], own: String, dead: Set<String> = []) throws -> [ClusterMember] {
@@ -23,7 +23,7 @@ struct PeerWatcherTests {
     }
 
     /// Each node is watched by two others; one without an API cannot be.
-    @Test func eachNodeHasTwoCompanions() throws {
+    @Test func eachNodeHasTwoWatchers() throws {
         let names = ["a", "b", "c", "d", "serf"]
         var watchers: [String: Int] = [:]
         for own in names.dropLast() {
@@ -36,8 +36,8 @@ struct PeerWatcherTests {
         #expect(PeerWatcher.peerWatcher(try Self.members(["a"], own: "a")).isEmpty)
     }
 
-    /// Otherwise gossip would look at nothing else.
-    @Test func anAPIThatCannotBeReachedIsNoDoubt() async throws {
+    /// Otherwise gossip would spend all of its probes on that node.
+    @Test func unreachableAPIDoesNotTriggerProbe() async throws {
         let gossip = FakeGossip([
             try FakeClusterNode.member("a", api: "127.0.0.1:1", isSelf: true),
             try FakeClusterNode.member("b", api: "127.0.0.1:\(LoopbackPort.free())"),
@@ -51,9 +51,9 @@ struct PeerWatcherTests {
         await clients.close()
     }
 
-    /// A daemon that is killed breaks the connection; one that stops in order ends the call.
+    /// A killed daemon breaks the connection. One that shuts down cleanly ends the call.
     @Test(arguments: [true, false])
-    func onlyABrokenConnectionIsADoubt(isKilled: Bool) async throws {
+    func onlyBrokenConnectionTriggersProbe(isKilled: Bool) async throws {
         let port = Int(try LoopbackPort.free())
         let gossip = FakeGossip([
             try FakeClusterNode.member("a", api: "127.0.0.1:1", isSelf: true),

@@ -11,7 +11,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Commands that have not written their record yet, because they pull images: all nodes know them and can end them.
+/// Tests commands that are still pulling images and have no record yet. Every node can see and cancel them.
 @Suite struct PendingCommandTests {
     private let app = App.sample("demo", [.sample("web", replicas: 3)])
 
@@ -42,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func aFirstCreateIsSeenAndEndedByAnotherNode() async throws {
+    @Test func pendingFirstDeployCanBeSeenAndCancelledFromAnotherNode() async throws {
         try await FakeNodes.with { nodes in
             let (one, other) = (try nodes["n1"], try nodes["n3"])
             let error = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
@@ -78,7 +78,7 @@ import Testing
         }
     }
 
-    /// What was acknowledged while an earlier command pulled images holds.
+    /// A command that was acknowledged while an earlier one was pulling images must not be undone.
     @Test(arguments: ["n1", "n3"]) func aLaterCommandIsNotUndone(_ name: String) async throws {
         try await FakeNodes.with { nodes in
             let (one, other) = (try nodes["n1"], try nodes[name])
@@ -99,7 +99,7 @@ import Testing
     }
 
     /// Two creates pull images at the same time, and the earlier one is done first.
-    @Test func theLaterOfTwoCreatesHolds() async throws {
+    @Test func laterOfTwoDeploysWins() async throws {
         try await FakeNodes.with { nodes in
             let (one, other) = (try nodes["n1"], try nodes["n3"])
             let hasImages = Mutex(false)
@@ -122,7 +122,7 @@ import Testing
             try await nodes.exchangeAll()
             hasImages.withLock { $0 = true }
             let error = await outcome as? AppError
-            // n3 goes on with what it finds there: that may already be done.
+            // n3 resumes any pending command that it finds, which may already be complete.
             #expect(
                 error?.message.contains("superseded by a newer command (create) for demo from n3") == true,
                 "\(String(describing: error))"
@@ -130,7 +130,7 @@ import Testing
         }
     }
 
-    @Test func aDaemonGoesOnWithACommandAfterARestart() async throws {
+    @Test func daemonResumesCommandAfterRestart() async throws {
         try await FakeNodes.with { nodes in
             let one = try nodes["n1"]
             _ = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
@@ -153,7 +153,7 @@ import Testing
             let stamp = StoreStamp(rawValue: 1 << 40)
             let key = PendingCommand.table.storeKey(NestedKey("n1", "demo"))
             try await nodes["n1"].store.take([StoreEntry(key, pending.encoded, stamp: stamp, origin: "n1")])
-            // It goes on with one that no other command came after.
+            // The daemon resumes a command that has not been superseded.
             try await eventually("the command has its outcome") {
                 let isKnown = try nodes["n1"].store.value(key.bucket, key.key) != nil
                 return !isKnown && nodes.running.values.joined().count == (isOver ? 0 : 3) ? true : nil

@@ -31,28 +31,28 @@ struct PortTableTests {
     private let one = IPv4Address(10, 0, 0, 2)
     private let two = IPv4Address(10, 0, 1, 2)
 
-    @Test func aNodeLeadsToItsOwnReplicasOrToAll() throws {
+    @Test func portForwardsToLocalOrAllReplicas() throws {
         let apps = try [app("a", ["80:80"], on: ["n1", "n2"]), app("b", ["81:81"], mode: .host, on: ["n1", "n2"])]
         let table = PortTable(apps)
         let own = ["a.web": [Replica(address: one)], "b.web": [Replica(address: one)]]
         let all = own.mapValues { [Replica(address: two)] + $0 }
         let ports = table.forwards(on: "n1", all: all, own: own).map(\.1)
         #expect(ports.map(\.targets) == [[one, two], [one]])
-        // A node without a replica has the port of mode mesh alone.
+        // A node without a replica publishes only the mesh port.
         #expect(table.forwards(on: "n3", all: all, own: [:]).map(\.0.service) == ["a.web"])
     }
 
-    /// Created on both sides of a split.
+    /// The apps were created on opposite sides of a network partition.
     @Test func theOlderAppKeepsItsPort() throws {
         let table = PortTable(try [app("new", ["80:80"], created: 2), app("old", ["80:81"], created: 1)])
         #expect(table.entries.map(\.service) == ["old.web"])
         #expect(table.refused.map(\.holder) == ["old.web"] && table.refused.map(\.entry.service) == ["new.web"])
-        // On different nodes both have theirs.
+        // On different nodes, both apps keep their port.
         let apart = try [app("new", ["80:80"], mode: .host), app("old", ["80:81"], mode: .host, on: ["n2"])]
         #expect(PortTable(apart).refused.isEmpty)
     }
 
-    @Test func aPortOfAnotherAppIsRefusedByName() throws {
+    @Test func portConflictNamesTheOtherApp() throws {
         let old = try app("old", ["80:81", "9000:9000"], mode: .host)
         let new = try app("new", ["80:80"])
         let objection = try #require(PortTable.objection(to: new.app, among: [old], front: []))
@@ -62,11 +62,11 @@ struct PortTableTests {
         #expect(PortTable.objection(to: alike.app, among: [old], front: []) == nil)
         #expect(PortTable.taken(by: [old, alike], without: "new")["n1"]?.map(\.service) == ["old.web", "old.web"])
         #expect(PortTable.taken(by: [old], without: "old").isEmpty)
-        // An app may change its own.
+        // An app does not conflict with its own ports.
         #expect(PortTable.objection(to: try app("old", ["80:80"]).app, among: [old], front: []) == nil)
     }
 
-    @Test func theProxyHasItsPortsWhileAnAppHasAHost() throws {
+    @Test func proxyPortsAreReservedWhileAnAppHasAHostName() throws {
         let port = try app("a", ["80:80"])
         let host = try app("b", [], host: "www.example.org")
         #expect(PortTable.objection(to: port.app, among: [], front: [80, 443]) == nil)
@@ -77,19 +77,21 @@ struct PortTableTests {
         }
         var onHost = host.app
         onHost.services[0].networkMode = .host
-        #expect(PortTable.objection(to: onHost, among: [], front: [80, 443])?.contains("b.web uses port 80") == true)
+        #expect(
+            PortTable.objection(to: onHost, among: [], front: [80, 443])?.contains("b.web publishes port 80") == true
+        )
         #expect(PortTable.objection(to: try app("a", ["80:80/udp"]).app, among: [host], front: [80, 443]) == nil)
     }
 
-    /// The older one would get the connections of the other.
-    @Test func twoAppsDoNotShareAPortByAnInterfaceAndASubnet() throws {
+    /// Otherwise, the older app would receive the other app's connections.
+    @Test func portConflictIsDetectedBetweenInterfaceAndSubnet() throws {
         let (thief, victim) = (try app("a", ["eth0:5432:5432"]), try app("b", ["10.0.0.0/8:5432:5432"]))
         #expect(PortTable.objection(to: thief.app, among: [victim], front: [])?.contains("b.web") == true)
     }
 
-    /// Also while no proxy runs: the next one would send its queries to the app.
+    /// The ports are reserved even while no proxy is running, or the next proxy would send its queries to the app.
     @Test(arguments: ["127.0.0.1:920-980:920-980/udp", "980:80", "900-920:900-920"])
-    func noAppHasThePortsBetweenThePartsOfTheProxy(port: String) throws {
+    func appsCannotPublishInternalProxyPorts(port: String) throws {
         let thief = try app("a", [port])
         #expect(PortTable.objection(to: thief.app, among: [], front: [])?.contains("920 to 980") == true)
         // An earlier version has accepted it.

@@ -12,15 +12,16 @@ import Testing
 @Suite(.requires(.root, .caddy)) struct ProxyConfigurationTests {
     private static let hash = "$2a$14$2gTsdgQ0x0ZEPLjTjAgYZ.HmzBhVDIX9F3HPwnBtYyhuKrLGTpkOy"
 
-    private func withCaddy(_ body: (CaddyProgram, CaddyConfiguration, ProxyParts) async throws -> Void) async throws {
+    private func withCaddy(_ body: (CaddyBinary, CaddyConfiguration, ProxyProcesses) async throws -> Void) async throws
+    {
         try await TemporaryDirectory.with { directory in
-            let parts = ProxyParts(
+            let parts = ProxyProcesses(
                 stateDirectory: "\(directory)/state",
                 dataDirectory: "\(directory)/data",
                 ownProgram: ""
             )
             try parts.prepare()
-            let caddy = try await CaddyProgram(path: try #require(parts.caddyPath()), user: parts.user)
+            let caddy = try await CaddyBinary(path: try #require(parts.caddyPath()), user: parts.user)
             let base = CaddyConfiguration(
                 version: caddy.version,
                 httpPort: 80,
@@ -131,7 +132,7 @@ import Testing
             symlink(secret, "\(storage.directory)/key")
             symlink(parts.stateDirectory, "\(storage.directory)/added")
             #expect(storage.readAnyFile("\(storage.directory)/key") == nil && storage.readAnyFile(secret) == "secret")
-            #expect(throws: DiskError.self) { try AddedCertificates(storage: storage).set("text", for: "x.org") }
+            #expect(throws: DiskError.self) { try UploadedCertificates(storage: storage).set("text", for: "x.org") }
             #expect(!FileManager.default.fileExists(atPath: "\(parts.stateDirectory)/x.org"))
         }
     }
@@ -147,7 +148,7 @@ import Testing
     @Test func theErrorIsFoundBeforeAStackTrace() {
         let output =
             #"{"level":"info","ts":1,"msg":"starting"}"# + "\npanic: out of range\n\ngoroutine 1:\nmain.main()\n"
-        #expect(CaddyProgram.errorMessage(in: Array(output.utf8)) == "panic: out of range")
+        #expect(CaddyBinary.errorMessage(in: Array(output.utf8)) == "panic: out of range")
     }
 
     @Test func aCrashLoopBacksOffAndIsReportedUntilCaddyIsStable() {

@@ -15,7 +15,7 @@ import Testing
         return DesiredApp(app: App(name: name, services: [service]), assignment: assignment, createdAt: since)
     }
 
-    @Test func aHostHasTheReplicasOfItsService() {
+    @Test func hostNameRoutesToReplicasOfItsService() {
         let replicas = [2, 3].map { Replica(address: IPv4Address(172, 16, 0, $0)) }
         let routes = ProxyRoutes(
             [app("shop", ["Shop.test", "*.shop.test"], since: 1)],
@@ -26,7 +26,7 @@ import Testing
         #expect(ProxyRoutes([app("shop", ["shop.test"], since: 1)]).files["shop.test"] == [])
     }
 
-    /// All nodes decide alike, whatever order records arrive in.
+    /// All nodes reach the same result, regardless of the order in which records arrive.
     @Test func theOlderAppKeepsAHost() {
         let (old, new) = (app("z", ["x.test"], since: 1), app("a", ["x.test", "y.test"], since: 2))
         for apps in [[old, new], [new, old]] {
@@ -38,7 +38,7 @@ import Testing
         }
         #expect(ProxyRoutes.holder(of: new.app, among: [old, new])?.app == "z")
         #expect(ProxyRoutes.holder(of: old.app, among: [old]) == nil)
-        // Its rollout can go back to the host.
+        // A rollback could need the host name again.
         var leaving = app("z", [], since: 1)
         leaving.rollout = Rollout(former: [.init(app: old.app, images: [:])])
         #expect(ProxyRoutes.holder(of: new.app, among: [leaving])?.app == "z")
@@ -69,7 +69,7 @@ import Testing
         #expect(routes.files.count == 9)
     }
 
-    /// Without a route of the configuration nobody reaches it, so there is no way past the password.
+    /// The host name is reachable only through its configured route, so the password cannot be bypassed.
     @Test func aHostWithAPasswordHasNoFileOfItsOwn() {
         let hidden = http { $0.users = ["a": "hash"] }
         let routes = ProxyRoutes([app([("x.test", hidden)])])
@@ -86,7 +86,7 @@ import Testing
         #expect(targets?.map(\.description) == ["172.16.0.2:8080", "172.16.0.3:9090"])
     }
 
-    @Test func nothingIsServedWithoutItsProtection() {
+    @Test func protectedRouteIsNeverServedUnprotected() {
         let guarded = http { $0.directives = ["forward_auth auth:80"] }
         #expect(ProxyRoutes([app([("x.test", guarded)])]).files["x.test"] == nil)
         #expect(
@@ -95,7 +95,7 @@ import Testing
         #expect(ProxyRoutes.placeWithTwoSettings(of: app([("x.test", guarded), ("x.test", guarded)]).app) == nil)
     }
 
-    @Test func aChangedReplicaCostsItsOwnRoutesOnly() {
+    @Test func replicaChangeUpdatesOnlyItsRoutes() {
         let apps = (0..<100).map { app("app\($0)", ["h\($0).test"], since: 1) }
         let replicas = ["app7.web": [Replica(address: IPv4Address(172, 16, 0, 2))]]
         var (routes, asked) = (ProxyRoutes(apps), [String]())

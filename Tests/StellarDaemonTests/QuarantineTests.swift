@@ -67,7 +67,7 @@ struct QuarantineTests {
     }
 
     /// The called node does not have the entry; a node that has it writes it.
-    @Test func anyNodeTakesTheCommand() async throws {
+    @Test func acceptWorksFromNodeWithoutTheEntry() async throws {
         try await FakeClusterNode.with(["a", "b", "c"]) { nodes in
             let (a, b, c) = (try #require(nodes["a"]), try #require(nodes["b"]), try #require(nodes["c"]))
             for node in [b, c] { try await node.store.take([shop]) }
@@ -79,7 +79,7 @@ struct QuarantineTests {
         }
     }
 
-    @Test func aDroppedEntryIsRemovedAndUnreachableNodesAreNamed() async throws {
+    @Test func dropRemovesEntryAndReportsUnreachableNodes() async throws {
         let gone = try FakeClusterNode.member("gone", api: "127.0.0.1:\(try LoopbackPort.free())")
         try await FakeClusterNode.with(["a", "b"], others: [gone]) { nodes in
             let (a, b) = (try #require(nodes["a"]), try #require(nodes["b"]))
@@ -105,7 +105,7 @@ struct QuarantineTests {
                 try await a.client.cluster.changeQuarantine(Self.request(.drop, "shop"))
             }
             #expect(several?.code == .failedPrecondition)
-            #expect(several?.message.contains("2 writes of shop are quarantined; say which: y/") == true)
+            #expect(several?.message.contains("2 writes of shop are quarantined; specify one by id: y/") == true)
             for request in [Self.request(.accept), Self.request(.drop, ""), Self.request(.unknown, "shop")] {
                 let error = await #expect(throws: RPCError.self) {
                     try await a.client.cluster.changeQuarantine(request)

@@ -28,7 +28,7 @@ struct ReadinessTests {
 
     private func waitForMessage(in log: ProgressLog) async throws {
         try await eventually("the command waits") {
-            log.all.contains { $0.message.hasPrefix("waiting until it is ready") } ? true : nil
+            log.all.contains { $0.message.hasPrefix("waiting to become ready") } ? true : nil
         }
     }
 
@@ -53,13 +53,13 @@ struct ReadinessTests {
                 try await nodes["n1"].apps.create(app(deadline: .seconds(1))) { _ in }
             }
             let message = error?.message ?? ""
-            #expect(message.hasPrefix("demo.web.0: it was not ready within 1s"), "\(message)")
+            #expect(message.hasPrefix("demo.web.0: not ready within 1s"), "\(message)")
             #expect(message.hasSuffix("last words of demo.web.0"), "\(message)")
             #expect(nodes.running.values.joined().count == 1)
         }
     }
 
-    @Test func aDeleteEndsTheWait() async throws {
+    @Test func deleteCancelsReadinessWait() async throws {
         try await FakeNodes.withGossip { nodes in
             try setListening(false, on: nodes)
             let log = ProgressLog()
@@ -180,7 +180,7 @@ struct ReadinessTests {
             let records = reader.next()
             #expect(records.count == 4)
 
-            let limit = EndedLogs.maximumPerService
+            let limit = RetainedLogs.maximumPerService
             for number in 0...limit { try Disk.makeDirectory("\(directory)/ended/demo.job.\(number)") }
             await files.removeOldLogs()
             let kept = try Disk.names(in: "\(directory)/ended")

@@ -8,7 +8,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// The addresses of containers, whatever was left of an earlier form or on an older disk.
+/// Tests container addresses when an earlier spec or an older disk has left stale state.
 @Suite(.timeLimit(.minutes(10)))
 struct ReconcilerAddressTests {
     /// An app whose service has no network.
@@ -18,7 +18,7 @@ struct ReconcilerAddressTests {
         return .sample("demo", [service])
     }()
 
-    @Test func aServiceWithoutTheNetworkHasNoAddressOfItsEarlierForm() async throws {
+    @Test func disablingNetworkReleasesTheAddress() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 var service = Service.sample("web")
@@ -32,7 +32,7 @@ struct ReconcilerAddressTests {
         }
     }
 
-    /// An older disk can know an address of an earlier form, while the container already has the newer one.
+    /// An older disk can have an address from an earlier spec, while the container already runs the newer spec.
     @Test func anAdoptedContainerWithoutTheNetworkHasNoAddress() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
@@ -48,8 +48,8 @@ struct ReconcilerAddressTests {
         }
     }
 
-    /// A crash between the removal of a container and that of its namespace, on a disk whose journal does not know it.
-    @Test func aNamespaceThatWasLeftConnectsNoServiceWithoutTheNetwork() async throws {
+    /// The daemon crashed between removing a container and removing its namespace, and the journal has no record of it.
+    @Test func leftoverNamespaceDoesNotConnectServiceWithoutNetwork() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 try await daemon.apps.create(app) { _ in }
@@ -67,9 +67,9 @@ struct ReconcilerAddressTests {
         }
     }
 
-    /// The disk is an older copy, on which two containers have each other's address. One of the first steps fails.
+    /// The disk is an older copy on which two containers' addresses are swapped. One of the first steps fails.
     @Test(arguments: 3...4)
-    func theHostSaysWhichAddressAContainerHas(failingStep: Int) async throws {
+    func containerAddressIsReadFromTheHost(failingStep: Int) async throws {
         try await FakeNode.with { node in
             let (app, ids) = (App.sample("demo", [.sample("web", replicas: 2)]), ["demo.web.0", "demo.web.1"])
             try await node.run { daemon in

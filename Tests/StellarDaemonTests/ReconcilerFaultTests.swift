@@ -27,7 +27,8 @@ struct ReconcilerFaultTests {
                     let outcome = await failure { try await daemon.apps.create(app) { _ in } }
                     node.host.setFault(.none)
                     if outcome != nil {
-                        // The other slot may run; a delete removes it, and a slot that was undone is no error.
+                        // The other replica may be running. A delete removes it, and ignores the replica that was
+                        // undone.
                         if daemon.reconciler.cache.current.apps["demo"] != nil {
                             try await daemon.apps.delete("demo") { _ in }
                         }
@@ -109,8 +110,8 @@ struct ReconcilerFaultTests {
         }
     }
 
-    /// A lost disk has no records of the running containers; the other nodes have.
-    @Test func theSweepWaitsForOtherNodesAndNothingElseDoes() async throws {
+    /// After a disk is lost, only the other nodes have records of the running containers.
+    @Test func onlyOrphanCleanupWaitsForOtherNodes() async throws {
         try await FakeNode.with { node in
             let app = App.sample("demo", [.sample("web"), .sample("job")])
             let record = try await node.run { daemon in
@@ -155,7 +156,7 @@ struct ReconcilerFaultTests {
     }
 
     /// The record of a node that has just started may be older than that of the others.
-    @Test func aCommandRightAfterAStartWaitsForTheRecordsOfOthers() async throws {
+    @Test func commandAfterStartupWaitsForStoreSync() async throws {
         try await FakeNode.with { node in
             let hasReceived = Mutex(false)
             try await node.run(awaitsOthers: { hasReceived.withLock { !$0 } }) { daemon in
@@ -171,7 +172,7 @@ struct ReconcilerFaultTests {
         }
     }
 
-    @Test func theSweepDoesNotWaitForSilentNodesForEver() async throws {
+    @Test func orphanCleanupStopsWaitingForUnreachableNodes() async throws {
         try await FakeNode.with { node in
             node.host.state.withLock { _ = $0.directories.insert("old.web.0") }
             try await node.run(awaitsOthers: { true }, recordsWait: .milliseconds(1)) { daemon in
@@ -181,8 +182,8 @@ struct ReconcilerFaultTests {
         }
     }
 
-    /// If two containers have one address, as after the restore of an old disk, one gets another.
-    @Test func noTwoContainersHaveOneAddress() async throws {
+    /// If two containers share an address, such as after restoring an old disk, one of them gets a new address.
+    @Test func containerAddressesAreUnique() async throws {
         try await FakeNode.with { node in
             _ = try await node.run { daemon in
                 try await daemon.apps.create(.sample("demo", [.sample("web"), .sample("job")])) { _ in }
@@ -203,7 +204,7 @@ struct ReconcilerFaultTests {
         }
     }
 
-    @Test func unknownContainersOfAnEarlierStartAreSwept() async throws {
+    @Test func orphanedContainersAreRemovedAtStartup() async throws {
         try await FakeNode.with { node in
             node.host.state.withLock { state in
                 state.containers["old.web.0"] = SimulatedHost.Container(

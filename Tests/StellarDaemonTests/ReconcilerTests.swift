@@ -18,7 +18,7 @@ struct ReconcilerTests {
     let app = App.sample("demo", [.sample("web", replicas: 2), .sample("db")])
     let ids = ["demo.db.0", "demo.web.0", "demo.web.1"]
 
-    @Test func createRunsEverySlotAndDeleteLeavesNothing() async throws {
+    @Test func deployStartsAllReplicasAndDeleteCleansUp() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 let states = Mutex<[String: [SlotState]]>([:])
@@ -41,7 +41,7 @@ struct ReconcilerTests {
         }
     }
 
-    @Test func creatingTheSameAppAgainTouchesNothing() async throws {
+    @Test func redeployingUnchangedAppIsANoOp() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 try await daemon.apps.create(app) { _ in }
@@ -72,7 +72,7 @@ struct ReconcilerTests {
         }
     }
 
-    @Test func lostContainerComesBackWithTheSameCreate() async throws {
+    @Test func redeployRecreatesMissingContainer() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 try await daemon.apps.create(app) { _ in }
@@ -83,7 +83,7 @@ struct ReconcilerTests {
         }
     }
 
-    @Test func missingImageIsNamedAndTheAppWithdrawn() async throws {
+    @Test func deployWithMissingImageFailsAndRemovesApp() async throws {
         try await FakeNode.with { node in
             node.host.state.withLock { _ = $0.missingImages.insert("nope") }
             try await node.run { daemon in
@@ -114,7 +114,7 @@ struct ReconcilerTests {
         }
     }
 
-    @Test func processThatEndsAtOnceIsReportedWithItsLastLines() async throws {
+    @Test func immediateExitIsReportedWithLastOutput() async throws {
         try await FakeNode.with { node in
             node.host.state.withLock { $0.exitsAtOnce["db"] = 3 }
             try await node.run { daemon in
@@ -124,7 +124,7 @@ struct ReconcilerTests {
                         if progress.state == .failed { logs.withLock { $0.append(progress.log) } }
                     }
                 }
-                #expect(error?.message.contains("demo.db.0: its process ended at once, with status 3") == true)
+                #expect(error?.message.contains("demo.db.0: exited immediately with status 3") == true)
                 #expect(error?.message.contains("last words of demo.db.0") == true)
                 #expect(logs.withLock { $0 } == [["last words of demo.db.0"]])
                 #expect(node.host.running == ["demo.web.0", "demo.web.1"])
@@ -132,14 +132,14 @@ struct ReconcilerTests {
         }
     }
 
-    @Test func aFinishedJobIsNoFailureAndIsNotRepeated() async throws {
+    @Test func completedJobSucceedsAndIsNotRepeated() async throws {
         try await FakeNode.with { node in
             node.host.state.withLock { $0.exitsAtOnce["job"] = 0 }
             try await node.run { daemon in
                 try await daemon.apps.create(.sample("demo", [.sample("job", restart: .never)])) { _ in }
                 #expect(await daemon.reconciler.statuses.values.map(\.state) == [.stopped])
             }
-            // Not by the next start either.
+            // A daemon restart does not repeat it either.
             node.host.setFault(.none)
             try await node.run { daemon in
                 try await daemon.reconciler.recover()
@@ -148,7 +148,7 @@ struct ReconcilerTests {
         }
     }
 
-    /// Records of its app, changes of the app's rest and another subnet do not start it.
+    /// New records, changes to the app's other services and a subnet change must not restart the job.
     @Test func aFinishedJobStaysStoppedUntilItIsRequested() async throws {
         try await FakeNode.with { node in
             node.host.state.withLock { $0.exitsAtOnce["job"] = 0 }
@@ -173,7 +173,7 @@ struct ReconcilerTests {
         }
     }
 
-    /// A reconcile during a slot's back-off does not shorten it.
+    /// A reconcile must not shorten a replica's restart backoff.
     @Test func reconcilesDoNotShortenTheBackOff() async throws {
         let slow = RestartPolicy(delay: .seconds(3600), maxDelay: .seconds(3600))
         try await FakeNode.with { node in
@@ -187,7 +187,7 @@ struct ReconcilerTests {
                 await daemon.reconciler.reconcile(try await node.host.containers())
                 #expect(node.host.pid("demo.job.0") == first)
                 let status = await daemon.reconciler.statuses[try #require(ContainerID("demo.job.0"))]
-                #expect(status?.state == .restarting && status?.reason == "it ended with status 3")
+                #expect(status?.state == .restarting && status?.reason == "exited with status 3")
                 // A requested start does not wait.
                 #expect(await failure { try await daemon.apps.restarts.restart("demo.job") { _ in } } != nil)
                 #expect(node.host.pid("demo.job.0") != first)
@@ -210,7 +210,7 @@ struct ReconcilerTests {
         }
     }
 
-    /// A create does not report success while the replica of the previous form runs.
+    /// A deploy must not report success while the replica still runs the previous spec.
     @Test func aReplicaToBeRecreatedDoesNotCountAsRunning() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
@@ -220,7 +220,7 @@ struct ReconcilerTests {
                 let before = try #require(daemon.reconciler.cache.current.apps["demo"])
                 var desired = before
                 desired.app = changed
-                // As a command does: otherwise the reconciler would bring the record about by itself.
+                // Act as a command does. Otherwise, the reconciler would apply the record by itself.
                 try await daemon.reconciler.holding("demo") { [desired] in
                     try await daemon.store.write([StoreChange(StoreBucket.apps, "demo", desired.encoded)])
                     daemon.reconciler.cache.refresh("demo")
@@ -257,8 +257,8 @@ struct ReconcilerTests {
         }
     }
 
-    /// The feed of the store may give a command's own record to the cache before the command does.
-    @Test func endedProcessIsStartedAgainInTheSameContainer() async throws {
+    /// The store's change feed may deliver a command's record to the cache before the command does.
+    @Test func exitedProcessRestartsInTheSameContainer() async throws {
         try await FakeNode.with { node in
             let policy = RestartPolicy(delay: .milliseconds(1), maxDelay: .milliseconds(1))
             try await node.run { daemon in
@@ -290,12 +290,12 @@ struct ReconcilerTests {
         }
     }
 
-    /// `why` and `apps inspect` show since when a process runs.
-    @Test func theStartOfAProcessSurvivesTheDaemon() async throws {
+    /// `why` and `apps inspect` show a process's start time.
+    @Test func processStartTimeSurvivesDaemonRestart() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 _ = try await daemon.apps.create(app) { _ in }
-                // The last report of the create is under way.
+                // The deploy's last status report is still in flight.
                 try await Task.sleep(for: Reconciler.statusDelay * 3)
                 // As if it had been an hour ago.
                 for id in await daemon.reconciler.statuses.keys {
@@ -394,7 +394,7 @@ struct ReconcilerTests {
         }
     }
 
-    @Test func deleteEndsAPullThatNeverEnds() async throws {
+    @Test func deleteCancelsHangingPull() async throws {
         let big = App.sample("demo", [.sample("web", image: "big")])
         let (gate, continuation) = AsyncStream.makeStream(of: Void.self)
         try await FakeNode.with(SimulatedHost.sample(pullGate: gate)) { node in
@@ -428,7 +428,7 @@ struct ReconcilerTests {
         }
     }
 
-    @Test func aForgottenNodeThatCameBackReportsItsMachineAgain() async throws {
+    @Test func forgottenNodeReportsItsHardwareAfterRejoining() async throws {
         try await FakeNode.with { node in
             try await node.run { daemon in
                 let capacity = NodeCapacity(platform: "linux/amd64", cpuMillis: 1000, memory: 1 << 30)
@@ -484,9 +484,9 @@ struct ReconcilerTests {
         }
     }
 
-    // MARK: What a restart of the daemon keeps
+    // MARK: State that survives a daemon restart
 
-    @Test func aDeleteGoesOnWithTheGracePeriodOfItsService() async throws {
+    @Test func resumedDeleteUsesTheServiceGracePeriod() async throws {
         try await FakeNode.with { node in
             var service = Service.sample("web")
             service.stopGracePeriod = .seconds(30)
@@ -505,8 +505,8 @@ struct ReconcilerTests {
         }
     }
 
-    /// A migration that failed as often as it may does not run again with each upgrade.
-    @Test func aServiceThatGaveUpStaysSo() async throws {
+    /// A migration that has used up its restarts must not run again after every upgrade.
+    @Test func serviceOutOfRestartsStaysStopped() async throws {
         try await FakeNode.with { node in
             node.host.state.withLock { $0.exitsAtOnce["job"] = 3 }
             var job = Service.sample("job")
@@ -547,7 +547,7 @@ struct ReconcilerTests {
                     try await daemon.apps.restarts.restart("demo") { _ in }
                 }
                 #expect(error?.code == .failedPrecondition)
-                // What inspect shows creates the same again.
+                // Deploying the output of inspect gives the same app.
                 try await daemon.apps.create(App(request: app.definition)) { _ in }
                 #expect(node.host.running.isEmpty)
                 try await daemon.apps.scale("demo", to: 2) { _ in }

@@ -7,7 +7,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// How the logs of several replicas become one.
+/// Tests merging the logs of several replicas.
 @Suite struct ReplicaLogTests {
     private static func write(_ numbers: some Sequence<Int>, to path: String) {
         var log = LogFile(path, maximumBytes: 20_000, maximumFiles: 20)
@@ -26,7 +26,7 @@ import Testing
         return numbers
     }
 
-    @Test func linesOfAllReplicasAreInTheOrderOfTheirTimes() async throws {
+    @Test func logsAreMergedChronologically() async throws {
         try await TemporaryDirectory.with { directory in
             let paths = (0..<3).map { "\(directory)/\($0)" }
             for (index, path) in paths.enumerated() {
@@ -44,8 +44,8 @@ import Testing
         }
     }
 
-    /// Many last lines are not in memory together.
-    @Test(arguments: [1, 999, 1000, 1001, 4999, 5000, 6000]) func theLastLinesAreRight(count: Int) async throws {
+    /// A long tail is not buffered in memory.
+    @Test(arguments: [1, 999, 1000, 1001, 4999, 5000, 6000]) func tailReturnsLastLines(count: Int) async throws {
         try await TemporaryDirectory.with { directory in
             Self.write(1...5000, to: "\(directory)/log")
             let log = ReplicaLog("shop.web.0", on: "a", at: "\(directory)/log", .init(last: count))
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test func eventsAreAboutWhatWasAsked() async throws {
+    @Test func eventsAreFilteredBySelection() async throws {
         try await TemporaryDirectory.with { directory in
             let (path, events) = ("\(directory)/events.log", EventLog("\(directory)/events.log"))
             events.add("shop", "create")
@@ -78,7 +78,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [3, 1500]) func theLastLinesAreTheLastOfThoseThatAreWanted(count: Int) async throws {
+    @Test(arguments: [3, 1500]) func tailAppliesAfterFiltering(count: Int) async throws {
         try await TemporaryDirectory.with { directory in
             Self.write(1...5000, to: "\(directory)/log")
             let log = ReplicaLog(
@@ -99,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func aLongLastLineComesWholeAndInParts() async throws {
+    @Test func longLastLineIsReturnedCompletelyInParts() async throws {
         try await TemporaryDirectory.with { directory in
             var (splitter, bytes) = (LogSplitter(.stdout), [UInt8]())
             let length = LogReader.maximumLastBytes * 3 / 2

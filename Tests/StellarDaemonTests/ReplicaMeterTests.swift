@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct ReplicaMeterTests {
     /// A table of proc_pid_net(5).
-    @Test func trafficIsThatOfAllInterfacesButLoopback() {
+    @Test func trafficSumsAllInterfacesExceptLoopback() {
         let table = """
             Inter-|   Receive                                                |  Transmit
              face |bytes    packets errs drop fifo frame compressed multicast|bytes    packets errs drop fifo colls carrier

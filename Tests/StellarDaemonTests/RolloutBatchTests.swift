@@ -5,7 +5,7 @@ import Testing
 @testable import StellarOrchestrator
 @testable import StellarState
 
-/// The turns of a rollout, without any node.
+/// Tests the batches of a rollout, without nodes.
 @Suite struct RolloutBatchTests {
     private let nodes = ["n1", "n2", "n3"].map { Node(id: $0) }
 
@@ -20,7 +20,7 @@ import Testing
         return DesiredApp(app: app, assignment: assignment, createdAt: 1)
     }
 
-    /// All that runs after each turn: `new` for the new form.
+    /// Returns the running replicas after each batch. `new` marks the new spec.
     private func turns(from old: App, to new: App, away: Set<String> = []) throws -> [[String]] {
         let before = try desired(old)
         var input = PlacementInput(nodes: nodes.filter { !away.contains($0.id) })
@@ -44,7 +44,7 @@ import Testing
         )
     }
 
-    @Test func aNewReplicaComesFirstAndThenTheOthersAreReplacedWhereTheyAre() throws {
+    @Test func extraReplicaStartsFirstThenOthersAreReplacedInPlace() throws {
         let turns = try turns(from: app(3, "v1"), to: app(3, "v2"))
         #expect(
             turns == [
@@ -54,7 +54,7 @@ import Testing
         )
     }
 
-    @Test func aSingleReplicaGivesWayToItsSuccessor() throws {
+    @Test func singleReplicaIsReplacedByItsSuccessor() throws {
         #expect(try turns(from: app(1, "v1"), to: app(1, "v2")) == [["0", "1 new"], ["1 new"]])
     }
 
@@ -68,7 +68,7 @@ import Testing
         #expect(before.app.services[0].reasonToStay == "it mounts /srv from its node")
     }
 
-    @Test func whatWritesToFoldersOfItsNodeStopsFirst() throws {
+    @Test func serviceWithWritableBindMountStopsFirst() throws {
         let keeps = { (service: inout Service) in
             service.mounts = [Mount(type: "bind", source: "/srv", destination: "/data")]
         }
@@ -80,7 +80,7 @@ import Testing
     }
 
     @Test(arguments: [1, 2, 3, 7], [1, 2, 3, 7])
-    func thereAreNeverFewerReplicasThanBeforeNorManyMore(_ replicas: Int, _ parallel: Int) throws {
+    func replicaCountStaysWithinBoundsDuringRollout(_ replicas: Int, _ parallel: Int) throws {
         let new = app(replicas, "v2") { $0.update.maxParallel = parallel }
         let before = try desired(app(replicas, "v1"))
         var state = try desired(new, keeping: before.assignment).rollout(from: before)
@@ -97,7 +97,7 @@ import Testing
         #expect(state.assignment.count == replicas)
     }
 
-    @Test func theNumberOfReplicasMayChangeToo() throws {
+    @Test func rolloutCanChangeReplicaCount() throws {
         let more = try turns(from: app(1, "v1"), to: app(3, "v2"))
         #expect(more.first == ["0", "1 new"] && more.last?.count == 3)
         let fewer = try turns(from: app(3, "v1"), to: app(1, "v2"))
@@ -105,14 +105,14 @@ import Testing
         #expect(try turns(from: app(3, "v1"), to: app(0, "v2")) == [])
     }
 
-    /// Nodes that cannot be reached get the new form when it has proved itself on the others.
+    /// Unreachable nodes get the new spec only after it has succeeded on the others.
     @Test func replicasOfUnavailableNodesChangeLast() throws {
         let turns = try turns(from: app(3, "v1"), to: app(3, "v2"), away: ["n1"])
         #expect(turns.prefix(2).allSatisfy { $0.contains("0") } && turns.count == 4)
         #expect(turns.last?.contains("0 new") == true && turns.last?.count == 3)
     }
 
-    @Test func aChangeThatNeedsNoNewProcessIsNoRollout() throws {
+    @Test func changeWithoutRestartNeedsNoRollout() throws {
         let before = try desired(app(3, "v1"))
         let new = app(3, "v1") {
             $0.lostAfter = .seconds(5)
@@ -121,7 +121,7 @@ import Testing
         #expect(try desired(new, keeping: before.assignment).rollout(from: before).rollout == nil)
     }
 
-    @Test func aRollbackRemovesWhatFailedFirst() throws {
+    @Test func rollbackRemovesFailedReplicasFirst() throws {
         let before = try desired(app(3, "v1"))
         let input = PlacementInput(nodes: nodes)
         let first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before).nextBatch(input)
@@ -138,15 +138,15 @@ import Testing
         #expect(again.app == before.app && again.rollout == nil && again.assignment.count == 3)
     }
 
-    /// Another node may write anything.
-    @Test func formerReplicasThatAreNowhereEndTheRollout() throws {
+    /// Records from other nodes can be inconsistent.
+    @Test func rolloutEndsIfOldReplicasAreUnassigned() throws {
         var state = try desired(app(2, "v2"))
         let lost = ContainerID(app: "shop", service: "web", replica: 9)
         state.rollout = Rollout(former: [Rollout.OldRevision(app: app(2, "v1"), images: [:], slots: [lost])])
         #expect(try state.nextBatch(PlacementInput(nodes: nodes)).rollout == nil)
     }
 
-    @Test func appsThatAreTooLargeForTwoFormsInARecordChangeAtOnce() throws {
+    @Test func oversizedAppUpdatesAllAtOnce() throws {
         func large(_ version: String) -> App {
             app(3, version) { $0.process.env = (0..<150).map { "V\($0)=" + String(repeating: "x", count: 4000) } }
         }
@@ -155,7 +155,7 @@ import Testing
         #expect(try firstBatch(of: app(3, "v2"), from: before, input).rollout != nil)
     }
 
-    @Test func theRecordOfARolloutKeepsEverything() throws {
+    @Test func rolloutRecordRoundTrips() throws {
         let before = try desired(app(3, "v1"))
         var first = try desired(app(3, "v2"), keeping: before.assignment).rollout(from: before)
             .nextBatch(PlacementInput(nodes: nodes)).paused(because: "why not")
@@ -164,7 +164,7 @@ import Testing
         #expect(try DesiredApp(decoding: first.encoded) == first)
     }
 
-    @Test func replicasOfCordonedNodesChangeInTurnsToo() throws {
+    @Test func replicasOnCordonedNodesUpdateInBatches() throws {
         let before = try desired(app(3, "v1"))
         var input = PlacementInput(nodes: [Node(id: "n4")], unavailable: nodes)
         input.cordoned = Set(nodes.map(\.id))
@@ -172,7 +172,7 @@ import Testing
         #expect(first.rollout?.slots.count == 3 && first.assignment.entries.count == 4)
     }
 
-    /// Another number would have another volume.
+    /// A different replica number would get a different volume.
     @Test func aRollbackKeepsTheReplicaWhoseImageHasAVolume() throws {
         let (old, new) = (app(1, "v1"), app(1, "v2"))
         var (before, input) = (try desired(old), PlacementInput(nodes: nodes))
@@ -183,7 +183,7 @@ import Testing
         #expect(back.app == before.app && back.assignment == before.assignment)
     }
 
-    @Test(arguments: [false, true]) func aReplicaThatNeverWorksHasADeadline(goesOn: Bool) {
+    @Test(arguments: [false, true]) func replicaThatIsNeverReadyHitsProgressDeadline(goesOn: Bool) {
         let service = app(1, "v2") { $0.update.onFailure = goesOn ? .proceed : .rollback }.services[0]
         let (id, start) = (ContainerID(app: "shop", service: "web", replica: 0), ContinuousClock.now)
         let replicas = [RolloutGate.Replica(id: id, node: "n1", service: service, specification: .init(of: service))]
@@ -209,7 +209,7 @@ import Testing
         #expect(gate.verdict([replica], now: migrated + .seconds(1)) == .wait([id]))
     }
 
-    @Test func anOldReplicaDoesNotGiveWayToANewOneWhoseNodeDied() throws {
+    @Test func oldReplicaStaysIfItsReplacementsNodeDies() throws {
         let before = try desired(app(1, "v1"))
         let first = try firstBatch(of: app(1, "v2"), from: before, PlacementInput(nodes: nodes))
         let dead = try #require(first.assignment.entries.last?.node)
@@ -217,13 +217,13 @@ import Testing
             PlacementInput(nodes: nodes.filter { $0.id != dead }, unavailable: [Node(id: dead)])
         )
         #expect(next.rollout?.slots.count == 1 && next.assignment.entries.count == 2 && next.ids(on: dead).isEmpty)
-        // Where no node takes another replica, the old one changes where it is.
+        // If no node has room for an extra replica, the old one is replaced in place.
         var full = PlacementInput(nodes: [], unavailable: nodes)
         full.cordoned = Set(nodes.map(\.id)).subtracting([dead])
         #expect(try first.nextBatch(full).assignment == before.assignment)
     }
 
-    @Test func aReplicaThatGetsHealthyAndThenFailsClosesTheGate() {
+    @Test func replicaThatFailsAfterBecomingHealthyFailsTheGate() {
         let service = app(1, "v2") { $0.update.progressDeadline = .seconds(60) }.services[0]
         let (id, start) = (ContainerID(app: "shop", service: "web", replica: 0), ContinuousClock.now)
         var replica = RolloutGate.Replica(id: id, node: "n1", service: service, specification: .init(of: service))
@@ -231,7 +231,7 @@ import Testing
         replica.status?.healthReason = "status 503"
         var gate = RolloutGate(now: start)
         let steps: [(Health, RolloutGate.Verdict)] = [
-            (.starting, .wait([id])), (.healthy, .passed), (.unhealthy, .failed(id, "it is unhealthy: status 503")),
+            (.starting, .wait([id])), (.healthy, .passed), (.unhealthy, .failed(id, "unhealthy: status 503")),
         ]
         for (health, verdict) in steps {
             replica.status?.health = .known(health)

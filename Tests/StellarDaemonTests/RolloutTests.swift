@@ -23,7 +23,7 @@ struct RolloutTests {
         return App(name: "demo", services: [service])
     }
 
-    /// The versions that run, once each.
+    /// The distinct versions that are running.
     private func versions(_ nodes: FakeNodes) throws -> [String] {
         let all = try ["n1", "n2", "n3"].flatMap { name in
             try nodes[name].host.state.withLock { state in
@@ -33,14 +33,14 @@ struct RolloutTests {
         return Set(all).sorted().map { String($0.dropFirst("VERSION=".count)) }
     }
 
-    /// What a command says that fails.
+    /// Returns the error of a failing command.
     private func words(_ body: () async throws -> Void) async -> String {
         (await failure(body) as? AppError)?.message ?? ""
     }
 
     private func count(_ nodes: FakeNodes) -> Int { nodes.running.values.reduce(0) { $0 + $1.count } }
 
-    @Test func aCreateChangesOneReplicaAtATimeAndReturnsWhenAllWork() async throws {
+    @Test func deployUpdatesOneReplicaAtATimeAndWaitsForAll() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app("1")) { _ in }
             let log = ProgressLog()
@@ -72,13 +72,13 @@ struct RolloutTests {
                 return desired?.assignment.slots(on: "n3").map(\.description) ?? []
             }
             try await eventually("it waits for the replica there") {
-                try there().contains { log.words.joined().contains("\($0): waiting until it is ready") } ? true : nil
+                try there().contains { log.words.joined().contains("\($0): waiting to become ready") } ? true : nil
             }
             nodes.takeDown("n3")
             _ = try await created
             #expect(try !there().isEmpty)
             for id in try there() {
-                #expect(log.last[id] == .waiting && log.words.last { $0.hasPrefix(id) }?.contains("n3 is dead") == true)
+                #expect(log.last[id] == .waiting && log.words.last { $0.hasPrefix(id) }?.contains("n3 is down") == true)
             }
         }
     }
@@ -92,32 +92,32 @@ struct RolloutTests {
                 try await nodes["n2"].apps.create(app("2")) { _ in }
             }
             #expect(
-                error?.message.contains("its process ended at once") == true
+                error?.message.contains("exited immediately") == true
                     && error?.message.contains("rolled back") == true
             )
             #expect(try versions(nodes) == ["1"] && nodes.running == before)
             let why = try await nodes["n2"].view.why("demo")
-            #expect(why.contains { $0.hasPrefix("demo was rolled back: demo.web.3 does not work") }, "\(why)")
-            // A later command builds on what runs.
+            #expect(why.contains { $0.hasPrefix("demo was rolled back: demo.web.3 failed") }, "\(why)")
+            // A later command builds on the running version.
             try await nodes["n2"].apps.scale("demo", to: 4) { _ in }
             #expect(try versions(nodes) == ["1"] && count(nodes) == 4)
         }
     }
 
-    @Test func aPausedRolloutWaitsForAPerson() async throws {
+    @Test func pausedRolloutWaitsForTheUser() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app("1")) { _ in }
             for name in ["n1", "n2", "n3"] { try nodes[name].host.state.withLock { $0.badVariables = ["VERSION=2"] } }
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.create(app("2") { $0.onFailure = .pause }) { _ in }
             }
-            #expect(error?.message.contains("the rollout of demo is paused: demo.web.3 does not work") == true)
+            #expect(error?.message.contains("the rollout of demo is paused: demo.web.3 failed") == true)
             #expect(try versions(nodes) == ["1"] && count(nodes) == 3)
             let refused = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.scale("demo", to: 5) { _ in }
             }
             #expect(refused?.code == .failedPrecondition)
-            // What was wrong is mended.
+            // Fix the cause of the failure.
             for name in ["n1", "n2", "n3"] { try nodes[name].host.state.withLock { $0.badVariables = [] } }
             try await nodes["n3"].apps.rollout("demo", .resume) { _ in }
             #expect(try versions(nodes) == ["2"] && count(nodes) == 3)
@@ -144,7 +144,7 @@ struct RolloutTests {
         }
     }
 
-    @Test func aLaterCommandEndsARollout() async throws {
+    @Test func laterCommandSupersedesRollout() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app("1")) { _ in }
             async let second = words {
@@ -157,8 +157,8 @@ struct RolloutTests {
         }
     }
 
-    /// Whatever the driver was doing, another node goes on.
-    @Test func anotherNodeGoesOnWhenTheDriverDies() async throws {
+    /// Another node resumes the rollout, at whatever step the driver died.
+    @Test func anotherNodeResumesRolloutIfDriverDies() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app("1")) { _ in }
             let policy = { (policy: inout UpdatePolicy) in policy.minHealthyTime = .seconds(1) }
@@ -178,8 +178,8 @@ struct RolloutTests {
         }
     }
 
-    /// After the first new replica, no node gets the image any more, and those that have not used it have lost it.
-    @Test func aRegistryThatDiesInARolloutCostsNoReplica() async throws {
+    /// After the first new replica starts, the registry fails, and nodes that have not used the image lose their copy.
+    @Test func registryOutageDuringRolloutLosesNoReplica() async throws {
         try await FakeNodes.withGossip { nodes in
             try await nodes["n1"].apps.create(app("1")) { _ in }
             let (image, hosts) = ("docker.io/library/new:latest", try ["n1", "n2", "n3"].map { try nodes[$0].host })

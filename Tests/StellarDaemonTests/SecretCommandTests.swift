@@ -67,7 +67,7 @@ struct SecretCommandTests {
         }
     }
 
-    @Test func theValueThatAnAppRanWithLastIsTheCurrentOne() async throws {
+    @Test func lastDeployedSecretValueIsCurrent() async throws {
         try await FakeNodes.with { nodes in
             let node = try nodes["n1"]
             let apps = node.apps

@@ -10,7 +10,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// The storage of Caddy, which all nodes share.
+/// Tests sharing Caddy's storage between nodes.
 @Suite struct SharedCertificatesTests {
     private static let root = place("pki/authorities/local")
     private static let host = place("certificates/ca/shop.org")
@@ -18,40 +18,42 @@ import Testing
     private static let day: Int64 = 86400 * 1_000_000_000
     private static let now = 1000 * day
 
-    private static func place(_ path: String) -> SharedPlace {
-        guard let place = SharedPlace(path) else { preconditionFailure(path) }
+    private static func place(_ path: String) -> SharedStoragePath {
+        guard let place = SharedStoragePath(path) else { preconditionFailure(path) }
         return place
     }
 
     @Test(arguments: [
-        ("pki/authorities/local", SharedPlace.Kind.authority), ("acme/ca/users/default", .account),
+        ("pki/authorities/local", SharedStoragePath.Kind.authority), ("acme/ca/users/default", .account),
         ("acme/ca/challenge_tokens/a.org.json", .challenge), ("certificates/ca/a.org", .certificate),
-        // Signed by each node itself, or none of Caddy's folders.
+        // These are signed locally by each node, or are not Caddy's directories.
         ("certificates/local/a.test", nil), ("pki/authorities/other", nil), ("locks/a.lock", nil), ("", nil),
         ("certificates/ca", nil), ("certificates/ca/a.org/b", nil), ("certificates/../../etc", nil),
         ("certificates/ca/.new", nil), ("certificates//a.org", nil), ("/certificates/ca/a.org", nil),
     ])
-    func somePlacesAreShared(path: String, kind: SharedPlace.Kind?) { #expect(SharedPlace(path)?.kind == kind) }
+    func onlyKnownStoragePathsAreShared(path: String, kind: SharedStoragePath.Kind?) {
+        #expect(SharedStoragePath(path)?.kind == kind)
+    }
 
     /// Days before now.
     @Test(
         arguments: [
             (Self.host, 1, nil, [SharingStep.share(Self.host)]), (Self.host, nil, 1, [.take(Self.host)]),
             (Self.host, 1, 1, []), (Self.host, 1, 2, [.share(Self.host)]), (Self.host, 2, 1, [.take(Self.host)]),
-            // People trust the first one.
+            // The older CA wins, because users already trust it.
             (Self.root, 2, 1, [.share(Self.root)]), (Self.root, 1, 2, [.take(Self.root)]),
             (Self.root, 900, nil, [.share(Self.root)]),
             // Written while a clock was a year ahead.
             (Self.host, 1, -365, [.share(Self.host)]), (Self.host, -365, 1, [.take(Self.host)]),
             (Self.host, -365, nil, [.share(Self.host)]), (Self.host, -365, -365, []),
-            // Nobody needs it any more.
+            // Expired files are removed.
             (Self.host, 500, nil, []), (Self.host, 500, 500, [.forget(Self.host)]),
             (Self.host, 500, 1, [.take(Self.host)]),
             (Self.challenge, 1, 1, [.remove(Self.challenge), .forget(Self.challenge)]),
-        ] as [(SharedPlace, Int64?, Int64?, [SharingStep])]
+        ] as [(SharedStoragePath, Int64?, Int64?, [SharingStep])]
     )
-    func stepsMakeStorageAndStoreTheSame(place: SharedPlace, own: Int64?, shared: Int64?, steps: [SharingStep]) {
-        func dates(_ days: Int64?) -> [SharedPlace: Int64] {
+    func syncStepsConvergeStorageAndStore(place: SharedStoragePath, own: Int64?, shared: Int64?, steps: [SharingStep]) {
+        func dates(_ days: Int64?) -> [SharedStoragePath: Int64] {
             days.map { [place: Self.now - $0 * Self.day] } ?? [:]
         }
         #expect(SharingStep.steps(here: dates(own), shared: dates(shared), now: Self.now) == steps)
@@ -82,8 +84,8 @@ import Testing
         #expect(orders["a"]?.plan(["x.org"], nodes: ["a"], own: "a", now: 0) == .init(orders: ["x.org"]))
     }
 
-    /// Two nodes, whose stores are the same at once.
-    @Test func allNodesHaveTheFilesOfEach() async throws {
+    /// Two nodes whose stores sync instantly.
+    @Test func filesAreReplicatedToAllNodes() async throws {
         let (key, other) = (try #require(GossipKey(Array(0..<16))), try #require(GossipKey(Array(1..<33))))
         let keys = Mutex([key])
         try await TemporaryDirectory.with { directory in
@@ -109,7 +111,7 @@ import Testing
             let root = SharedFiles(written: files.written, texts: ["root.crt": "first", "root.key": "x"])
             try a.storage.write(files, to: Self.host)
             try a.storage.write(root, to: Self.root)
-            // Younger, and so of no use to anybody.
+            // This one is newer, so it loses.
             try b.storage.write(
                 .init(written: root.written + 1, texts: ["root.crt": "b", "root.key": "b"]),
                 to: Self.root
@@ -120,7 +122,7 @@ import Testing
             #expect(await b.certificates.synchronize() == true)
             #expect(b.storage.read(Self.host) == files && b.storage.read(Self.root) == root)
             #expect(await b.certificates.synchronize() == false)
-            // Nobody reads it in the store.
+            // The store has no plaintext.
             let entry = try #require(store.get(Self.host.path, from: Tables.proxyFiles))
             #expect(!String(decoding: entry, as: UTF8.self).contains("secret"))
 
@@ -132,7 +134,7 @@ import Testing
             _ = await a.certificates.synchronize()
             #expect(a.storage.read(Self.host) == renewed)
 
-            // Without keys each node has its own.
+            // Without a gossip key, nothing is shared.
             keys.withLock { $0 = [] }
             try a.storage.write(files, to: Self.place("certificates/ca/own.org"))
             _ = await a.certificates.synchronize()
@@ -141,8 +143,8 @@ import Testing
         }
     }
 
-    /// Proxies start at the same moment, and the kernel dates files in steps of some milliseconds.
-    @Test func ofTwoAuthoritiesOfTheSameAgeOneStays() async throws {
+    /// Proxies can start simultaneously, and file timestamps have a resolution of a few milliseconds.
+    @Test func oneOfTwoCAsWithEqualTimestampsWins() async throws {
         let key = try #require(GossipKey(Array(0..<16)))
         try await TemporaryDirectory.with { directory in
             let database = try await Database.open(path: "\(directory)/db")
@@ -169,7 +171,7 @@ import Testing
     }
 
     /// Caddy reads its lock as JSON, and waits while it is fresh.
-    @Test func aLockIsLeftToItsHolder() async throws {
+    @Test func lockOfAnotherHolderIsLeftAlone() async throws {
         try await TemporaryDirectory.with { directory in
             let storage = CaddyStorage(directory: directory)
             let file = "\(directory)/locks/issue_cert_shop.org.lock"
@@ -184,7 +186,7 @@ import Testing
         }
     }
 
-    @Test func theStorageNamesAnAuthorityByItsURL() {
+    @Test func caDirectoryNameIsDerivedFromItsURL() {
         #expect(ACMEAuthority().folder == "acme-v02.api.letsencrypt.org-directory")
         #expect(ACMEAuthority(directory: "https://127.0.0.1:14000/dir/").folder == "127.0.0.1-14000-dir")
     }

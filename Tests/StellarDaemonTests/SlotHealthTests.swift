@@ -5,7 +5,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// What a slot does about the health of its process.
+/// Tests how a slot's state machine reacts to health checks.
 @Suite struct SlotHealthTests {
     /// A machine whose process runs, and the effects of the last event.
     private struct World {
@@ -49,14 +49,14 @@ import Testing
         #expect(world.effects.contains(.serve(true)) && world.machine.status.healthReason.isEmpty)
         try world.check(.unhealthy("busy"))
         #expect(world.machine.status.isServing)
-        // What could not be checked says nothing.
+        // A check that could not run does not change the health.
         try world.check(.unknown)
         #expect(world.machine.status.isServing)
         try world.check(.unhealthy("dead"))
         #expect(world.effects.contains(.serve(false)) && world.machine.status.healthReason == "dead")
     }
 
-    /// It has a second to recover, and longer each time.
+    /// The replica gets one second to recover, and longer after each restart.
     @Test func anUnhealthyReplicaIsRestarted() throws {
         var world = World()
         try world.check(.healthy)
@@ -74,23 +74,23 @@ import Testing
         _ = world.machine.stepped(.done, now: world.now)
         #expect(world.machine.status.state == .restarting && world.machine.status.reason == "it was unhealthy: dead")
         #expect(world.machine.status.health == nil)
-        // The next failure of the same kind finds a longer delay.
+        // The next failure gets a longer delay.
         #expect(world.machine.tracker?.restartsInARow == 1)
     }
 
-    @Test func thePolicyMayForbidIt() throws {
+    @Test func restartPolicyCanForbidUnhealthyRestart() throws {
         var world = World(restart: .never)
         try world.check(.healthy)
         for _ in 1...2 { try world.check(.unhealthy("dead")) }
         #expect(world.timers.isEmpty && !world.machine.status.isServing)
-        #expect(world.machine.status.healthReason == "dead; it is not restarted: the restart policy is never")
+        #expect(world.machine.status.healthReason == "dead; it will not be restarted: the restart policy is never")
         for _ in 1...2 { try world.check(.unhealthy("worse")) }
-        #expect(world.machine.status.healthReason == "worse; it is not restarted: the restart policy is never")
+        #expect(world.machine.status.healthReason == "worse; it will not be restarted: the restart policy is never")
         // A check with other timings keeps the result.
         var running = SlotRunner.Running(pid: 7, address: SlotTable.address)
         running.check = HealthCheck(probe: .tcp(port: 1), interval: .seconds(6), retries: 2)
         world.effects = world.machine.check(running, world.now)
-        #expect(world.machine.status.healthReason == "worse; it is not restarted: the restart policy is never")
+        #expect(world.machine.status.healthReason == "worse; it will not be restarted: the restart policy is never")
         try world.check(.healthy)
         #expect(world.machine.status.isServing && world.machine.status.healthReason.isEmpty)
     }
@@ -116,8 +116,8 @@ import Testing
         #expect(world.effects.contains(.serve(true)) && world.checks.isEmpty)
     }
 
-    /// A restart of the daemon changes nothing for people.
-    @Test func whatWasReportedHolds() throws {
+    /// A daemon restart must not change the reported health.
+    @Test func reportedHealthSurvivesDaemonRestart() throws {
         var running = SlotRunner.Running(pid: 7, address: SlotTable.address)
         running.health = .healthy
         #expect(World(running).machine.status.isServing)

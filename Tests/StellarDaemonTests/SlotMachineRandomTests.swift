@@ -7,7 +7,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// Machines on a host that fails, is slow and ends processes by a seed, with random records and requests.
+/// Runs slot state machines with seeded random records, requests, host failures, delays and process exits.
 @Suite struct SlotMachineRandomTests {
     @Test(arguments: UInt64(0)..<500)
     func theSlotConvergesAfterRandomFaults(_ seed: UInt64) {
@@ -35,7 +35,7 @@ private struct SlotWorld {
     private var isServing = false
     /// The checks that are planned.
     private var checks: [Int] = []
-    /// The step under way.
+    /// The step in progress.
     private var underWay: SlotStep?
     private var failures = true
     private let start = ContinuousClock.now
@@ -162,7 +162,7 @@ private struct SlotWorld {
         }
     }
 
-    /// What no check was planned for is ignored, too.
+    /// Results of checks that were never scheduled must be ignored too.
     private mutating func checkHealth(isHealthy: Bool) {
         let check = checks.isEmpty || Int.random(in: 0..<5, using: &random) == 0 ? 0 : checks.removeLast()
         guard machine != nil else { return }

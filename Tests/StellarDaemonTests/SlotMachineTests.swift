@@ -15,7 +15,7 @@ import Testing
         #expect(lines == expected)
     }
 
-    /// A slot that is removed and made again has a new machine, and timers outlive machines.
+    /// A recreated slot gets a new state machine, but the old machine's timers may still fire.
     @Test func aTimerOfAnEarlierMachineIsIgnored() throws {
         func backingOff(_ generation: Int) throws -> (machine: SlotMachine, timer: Int) {
             var machine = SlotMachine(id: SlotTable.id, generation: generation)
@@ -30,7 +30,8 @@ import Testing
         #expect(!machine.timerFired(timer, now: SlotTable.now).isEmpty)
     }
 
-    /// A person starts a process while it waits for its next try, and the wait ends meanwhile: that is no further try.
+    /// A user starts the process during its backoff, and the timer fires meanwhile. That must not start a second
+    /// process.
     @Test func anEarlierBackOffTimerStartsNoProcess() {
         var machine = SlotMachine(id: SlotTable.id)
         let policy = RestartPolicy(condition: .onFailure, maxRetries: 1)

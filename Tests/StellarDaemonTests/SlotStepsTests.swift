@@ -11,8 +11,8 @@ import Testing
         ProcessSample(state: state, cpuTicks: ticks, sleep: sleep)
     }
 
-    /// What a daemon was doing about a process goes on with the next one.
-    @Test func restartsAreCountedOverDaemons() throws {
+    /// A restarted daemon continues where the previous one left off.
+    @Test func restartCountSurvivesDaemonRestart() throws {
         func machine(
             _ past: PreviousSlotStatus,
             _ policy: RestartPolicy
@@ -37,7 +37,7 @@ import Testing
         )
         let waiting = machine(past, .always)
         #expect(timer(waiting.effects) == .seconds(7) && waiting.machine.status.output == ["last"])
-        // It ended while no daemon ran: after a short run the next wait is longer, after a long one it is the first.
+        // The process exited while the daemon was down. A short run increases the backoff, and a long run resets it.
         (past.nextTry, past.run) = (0, .seconds(3))
         let ended = machine(past, .always)
         #expect(timer(ended.effects) == .seconds(4) && ended.machine.status.restarts == 6)
@@ -46,13 +46,14 @@ import Testing
         #expect(timer(machine(past, .always).effects) == .seconds(1))
     }
 
-    /// Reports are some tenths of a second late: the daemon may die before it says that the process runs.
-    @Test func aProcessThatWasBeingStartedHasRun() throws {
+    /// Status reports lag by a few tenths of a second, so the daemon may die before reporting that the process is
+    /// running.
+    @Test func interruptedStartCountsAsARun() throws {
         let ended = ObservedTask(pid: 7, status: .stopped, exitStatus: 3, exitedAt: 1003)
         var status = SlotStatus(state: .creating, startedAt: 900, restarts: 4, endedPID: 6, restartsInARow: 1)
         let past = PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended)
         #expect(past.run == .seconds(3) && past.restartsInARow == 1 && past.restarts == 4)
-        // The process that is there is the one before: the next one was not started.
+        // The existing process is the previous one, so the next one never started.
         status.endedPID = 7
         #expect(PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == nil)
         (status.state, status.nextTry) = (.restarting, 1003)
@@ -61,7 +62,7 @@ import Testing
         #expect(PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == .zero)
         status.state = .running
         #expect(PreviousSlotStatus(ReplicaStatus(status, endpoints: []), at: 1000, ended).run == .seconds(103))
-        // Its start was cut off, so it gets a new container: the restart counts all the same.
+        // The start was interrupted, so the replica gets a new container. The restart still counts.
         var machine = SlotMachine(id: SlotTable.id)
         let desired = SlotTable.form(1, restart: RestartPolicy(condition: .always, maxRetries: 1))
         _ = machine.apply(desired)
@@ -99,7 +100,7 @@ import Testing
         #expect(watch.verdict([sample("Z", 1)], now: start) == .ended)
     }
 
-    /// On a busy machine a program that ends at once needs longer for it.
+    /// On a busy machine, even a process that exits immediately takes longer to do so.
     @Test func timeWithoutACPUDoesNotCount() {
         let start = ContinuousClock.now
         var watch = StartupCheck(now: start)
@@ -111,14 +112,14 @@ import Testing
     }
 
     /// The whole machine paused, and the daemon with it.
-    @Test func aPauseBetweenTwoLooksDoesNotCount() {
+    @Test func pauseBetweenSamplesDoesNotCount() {
         let start = ContinuousClock.now
         var watch = StartupCheck(now: start)
         #expect(watch.verdict([sample("R", 1)], now: start + .seconds(9)) == .wait)
         #expect(watch.verdict([], now: start + .seconds(9)) == .ended)
     }
 
-    /// The last verdict of looks every 50 ms.
+    /// Returns the last verdict after sampling every 50 ms.
     private func last(
         _ check: inout StartupCheck,
         _ process: ProcessSample,
@@ -138,7 +139,7 @@ import Testing
         var short = StartupCheck(now: start)
         #expect(short.verdict([sample("S", 1, sleep: .milliseconds(300))], now: start) == .wait)
         #expect(short.verdict([sample("S", 1, sleep: .milliseconds(280))], now: later) == .wait)
-        // It wakes up between the looks at its state and at its sleep.
+        // The process wakes up between the reads of its state and of its remaining sleep.
         #expect(short.verdict([sample("S", 1)], now: start + .milliseconds(300)) == .wait)
         #expect(short.verdict([sample("R", 1)], now: start + .milliseconds(301)) == .wait)
         #expect(short.verdict([], now: start + .milliseconds(303)) == .ended)
@@ -180,7 +181,7 @@ import Testing
         #expect(SlotRunner.describe(1, outOfMemory: true).contains("out of memory"))
         #expect(SlotRunner.describe(0, outOfMemory: true) == "with status 0")
         #expect(SlotRunner.describe(3) == "with status 3")
-        #expect(SlotRunner.describe(nil) == "and its exit status is not known")
+        #expect(SlotRunner.describe(nil) == "with an unknown status")
     }
 
     @Test func statIsParsedWithAnyProcessName() {

@@ -156,7 +156,7 @@ enum SlotTable {
         }
     }
 
-    // MARK: In words
+    // MARK: Text form
 
     static func words(_ machine: SlotMachine) -> String {
         let shown = machine.status.state.rawValue

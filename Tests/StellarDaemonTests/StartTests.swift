@@ -8,8 +8,8 @@ import Testing
 
 @Suite(.timeLimit(.minutes(5)))
 struct StartTests {
-    /// A configuration with a bridge and a containerd that no other test claims, as claims by name hold for the whole
-    /// machine.
+    /// A configuration with a bridge and a containerd address that no other test uses, because these locks apply to the
+    /// whole machine.
     private func configuration(in directory: String) -> DaemonConfiguration {
         var configuration = DaemonConfiguration(hostName: "h", address: "127.0.0.1")
         configuration.dataDirectory = "\(directory)/data"
@@ -19,24 +19,25 @@ struct StartTests {
         return configuration
     }
 
-    @Test func aClaimOfADaemonExcludesOthersUntilItEnds() async throws {
+    @Test func hostLocksExcludeOtherDaemonsUntilReleased() async throws {
         try await TemporaryDirectory.with { directory in
             let mine = configuration(in: directory)
             let claims = try HostClaims(mine)
             let others: [(String, (inout DaemonConfiguration) -> Void)] = [
                 ("DataDir \(mine.dataDirectory)", { $0.dataDirectory = mine.dataDirectory }),
                 ("StateDir \(mine.stateDirectory)", { $0.stateDirectory = mine.stateDirectory }),
-                ("the bridge \(mine.bridge)", { $0.bridge = mine.bridge }),
-                ("the namespace default of the containerd at", { $0.containerdAddress = mine.containerdAddress }),
+                ("bridge \(mine.bridge)", { $0.bridge = mine.bridge }),
+                ("containerd namespace default at", { $0.containerdAddress = mine.containerdAddress }),
             ]
             for (thing, take) in others {
                 var other = configuration(in: "\(directory)/other")
                 take(&other)
                 let error = #expect(throws: StartError.self) { try HostClaims(other) }
-                #expect(error?.description.contains("another stellar works on \(thing)") == true, "\(thing): \(error)")
+                let expected = "another Stellar daemon is using \(thing)"
+                #expect(error?.description.contains(expected) == true, "\(thing): \(error)")
                 #expect(error?.status == .failure)
             }
-            // A failed claim holds nothing.
+            // A failed attempt releases all of its locks.
             try HostClaims(configuration(in: "\(directory)/other")).release()
             claims.release()
             try HostClaims(mine).release()
@@ -54,7 +55,7 @@ struct StartTests {
         }
     }
 
-    @Test func aDirectoryThatCannotBeCreatedIsNamedWithItsFlag() async throws {
+    @Test func directoryErrorNamesPathAndFlag() async throws {
         try await TemporaryDirectory.with { directory in
             var wrong = configuration(in: directory)
             wrong.stateDirectory = "\(directory)/file/state"
@@ -80,7 +81,7 @@ struct StartTests {
         #expect(PortHolder.sockets(table: "", port: 9000).isEmpty)
     }
 
-    @Test func holderOfAPortIsFoundByItsSocket() throws {
+    @Test func findsProcessListeningOnPort() throws {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
         defer { close(descriptor) }
         try #require(listen(descriptor, 1) == 0)
@@ -96,7 +97,7 @@ struct StartTests {
     }
 
     /// Java and Python's gRPC listen on IPv4 addresses with IPv6 sockets.
-    @Test func aProgramOnAMappedAddressKeepsItsPort() throws {
+    @Test func detectsListenerOnIPv4MappedAddress() throws {
         let descriptor = socket(AF_INET6, Int32(SOCK_STREAM.rawValue), 0)
         defer { close(descriptor) }
         let number = try LoopbackPort.free()
@@ -116,7 +117,7 @@ struct StartTests {
         #expect(try holder("192.0.2.1:\(number):80") == nil)
     }
 
-    @Test func statusesShowIfARestartCannotHelp() {
+    @Test func exitStatusShowsWhetherRestartCanHelp() {
         #expect(ExitStatus(of: ConfigurationError(["x"])).rawValue == 78)
         #expect(ExitStatus(of: StartError("x", status: .notPermitted)).rawValue == 77)
         #expect(ExitStatus(of: StartError("x")).rawValue == 1)

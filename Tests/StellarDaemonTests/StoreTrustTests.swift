@@ -4,7 +4,7 @@ import Testing
 
 @testable import StellarDaemon
 
-/// Writes that gossip may carry: none if the API requires authorization.
+/// Tests that unauthenticated gossip carries no writes if the API requires authorization.
 @Suite(.timeLimit(.minutes(10)))
 struct StoreTrustTests {
     private func trust(
@@ -45,7 +45,7 @@ struct StoreTrustTests {
         #expect(StoreTrust.nobody.outgoing(notice, about: "x", from: "a") == nil)
     }
 
-    @Test func exchangesAloneConverge() async throws {
+    @Test func storesConvergeThroughExchangesOnly() async throws {
         try await FakeStoreNetwork.with(["a", "b", "c"], trust: .exchanges) { network, stores in
             for (name, store) in stores { try await store.write([StoreChange("x", name, [1])]) }
             try await eventually("all have all", within: .seconds(120), every: .milliseconds(50)) {
@@ -55,7 +55,7 @@ struct StoreTrustTests {
         }
     }
 
-    @Test func aNodeWithoutTrustedPeersStaysAlone() async throws {
+    @Test func nodeWithoutTrustedPeersDoesNotSync() async throws {
         try await FakeStoreNetwork.with(["a", "b"], trust: .nobody) { network, stores in
             try await stores["a"]?.write([StoreChange("x", "k", [1])])
             #expect(stores["a"]?.hasSynced == true)

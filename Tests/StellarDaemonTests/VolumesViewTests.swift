@@ -58,14 +58,14 @@ struct VolumesViewTests {
         try await publish(claim, as: .copy, on: "n3", nodes)
     }
 
-    @Test func aLostPrimaryIsExplainedWithTheChoices() async throws {
+    @Test func unreachablePrimaryIsExplainedWithRemedies() async throws {
         try await FakeNodes.with { nodes in
             try await deploy(nodes)
             #expect(try await rows(nodes) == ["demo.data n2 primary used", "demo.data n3 copy used"])
             #expect(try await view(nodes).health.problems == [])
             nodes.takeDown("n2")
             let problem =
-                "volume demo.data is on n2, which is not reachable. Wait for n2. Or use the copy on n3 (5 minutes old): "
+                "volume demo.data is on n2, which is unreachable. Wait for n2. Or use the copy on n3 (5 minutes old): "
                 + "sctl volumes promote demo.data --node n3. Or start with an empty volume: sctl volumes reset demo.data"
             #expect(try await rows(nodes) == ["demo.data n2 unreachable used", "demo.data n3 copy used"])
             #expect(try await view(nodes).health.problems == [problem])
@@ -79,12 +79,12 @@ struct VolumesViewTests {
                 }
                 let why = try await nodes["n1"].view.why("demo")
                 #expect(
-                    why.last?.hasPrefix("demo.db.0 waits for a volume: volume demo.data is on n2") == true,
+                    why.last?.hasPrefix("demo.db.0 is waiting for a volume: volume demo.data is on n2") == true,
                     "\(why)"
                 )
-                #expect(why.first == "demo: the state of its container is unknown, because n2 is not reachable.")
+                #expect(why.first == "demo: the state of its replica is unknown because n2 is unreachable.")
                 #expect(why.last?.contains("Wait for n2") == !isForgotten, "\(why)")
-                #expect(!why.contains { $0.contains("takes it over") || $0.contains("cluster forget") }, "\(why)")
+                #expect(!why.contains { $0.contains("is rescheduled") || $0.contains("cluster forget") }, "\(why)")
                 let status = try await nodes["n1"].view.application("demo").services[0].status
                 #expect(status.volumeProblems.count == 1)
                 #expect(status.reason.contains("sctl volumes promote demo.data --node n3"))
@@ -92,7 +92,7 @@ struct VolumesViewTests {
         }
     }
 
-    @Test func onlyVolumesThatNoServiceHasAreUnused() async throws {
+    @Test func onlyUnreferencedVolumesAreUnused() async throws {
         try await FakeNodes.with { nodes in
             try await deploy(nodes)
             let old = VolumeClaim(
@@ -184,7 +184,7 @@ struct VolumesViewTests {
             await expectError("--allow-empty-volumes") { try await nodes["n1"].apps.plan(request) }
             request.create.allowEmptyVolumes = true
             let notes = try await nodes["n1"].apps.plan(request).steps.map(\.note).joined(separator: "\n")
-            #expect(notes.contains("volume demo.data stays, unused; creates empty volume demo.other"), "\(notes)")
+            #expect(notes.contains("keeps unused volume demo.data; creates empty volume demo.other"), "\(notes)")
         }
     }
 
@@ -195,7 +195,9 @@ struct VolumesViewTests {
             let apps = try nodes["n1"].apps
             try await apps.commands.run(.deploy(app, keepingScaleOf: [])) { _ in }
             try await apps.commands.run(.stop("demo")) { _ in }
-            await expectError("no other node can take") { try await apps.volumes.move("demo", to: nil) { _ in } }
+            await expectError("no other node is available for") {
+                try await apps.volumes.move("demo", to: nil) { _ in }
+            }
             app.services[0].node = nil
             app.services[0].mounts = [Mount(type: "bind", source: "/srv", destination: "/srv")]
             try await apps.commands.run(.deploy(app, keepingScaleOf: [])) { _ in }

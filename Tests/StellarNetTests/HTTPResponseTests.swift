@@ -16,7 +16,7 @@ import Testing
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n7fffffffffffffff\r\nall", 200, "all"),
         ("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n-3\r\nall", 200, ""),
     ])
-    func responses(_ text: String, _ status: Int, _ body: String) {
+    func parsesValidResponses(_ text: String, _ status: Int, _ body: String) {
         let response = response(text)
         #expect(response?.status == status && response?.body == Array(body.utf8))
     }
@@ -26,7 +26,7 @@ import Testing
         "220 mail ready\r\n\r\n",
         "HTTP/1.1 100 Continue\r\n\r\n", "\r\n\r\n",
     ])
-    func everythingElse(_ text: String) {
+    func rejectsInvalidResponses(_ text: String) {
         #expect(response(text) == nil)
     }
 }

@@ -38,7 +38,7 @@ import Testing
         }
     }
 
-    @Test func aHostLeadsToItsReplicas() throws {
+    @Test func hostNameResolvesToReplicas() throws {
         let all = Self.table["web.test"] ?? []
         #expect(try Set(targets("WEB.test.http.route")) == Set(all))
         // Round robin needs the same order in every response.
@@ -53,21 +53,21 @@ import Testing
         #expect(try targets("safe.test.https.route") == Self.table["safe.test"])
         for host in ["safe.test", "a.dev.test"] { #expect(try targets("\(host).http.route") == [Self.redirect]) }
         #expect(try targets("plain.dev.test.http.route") == Self.table["plain.dev.test"])
-        // What an authority requests is the app's own business where it has no HTTPS.
+        // If a host name does not use HTTPS, ACME challenges go to the app.
         for host in ["safe.test", "a.dev.test"] {
             #expect(try targets(ProxyNames.name(ofChallenge: "-Token-", host)) == [Self.challenge])
         }
         #expect(try Set(targets("token.web.test.challenge.route")) == Set(all))
         // A route of the configuration, which no client can name.
         #expect(try targets("0a.path") == Self.table["=0a"] && targets("0b.path") == [Self.unknown])
-        // Replicas that speak TLS: none of our pages does.
+        // Routes with TLS replicas cannot use the built-in pages, which are plain HTTP.
         #expect(try targets("0a.tls.path") == Self.table["=0a"] && targets("0b.tls.path").isEmpty)
         #expect(try targets("=0a.http.route").isEmpty && targets("x.=0a.challenge.route").isEmpty)
         #expect(try targets("x.route").isEmpty && targets("x.challenge.route") == [Self.unknown])
         #expect(try targets("route").isEmpty && targets("web.test").isEmpty)
     }
 
-    @Test func aTargetHasItsAddress() throws {
+    @Test func targetNameResolvesToEncodedAddress() throws {
         func addresses(_ name: String, _ type: DNSType) throws -> [String] {
             let bytes = ProxyNames.respond(
                 try queryBytes(name, type),
@@ -84,8 +84,8 @@ import Testing
         #expect(try addresses("172-16-0-256.address", .a) == [])
     }
 
-    /// More replicas than fit: each response has others.
-    @Test func manyReplicasTakeTurns() throws {
+    /// If there are more replicas than fit, each response lists a different subset.
+    @Test func largeReplicaSetsAreRotated() throws {
         let many = (0..<100).map { ProxyTarget(address: IPv4Address(172, 16, 0, UInt8($0)), port: 65_535) }
         var seen: Set<Int> = []
         for id in stride(from: UInt16(0), to: 100, by: 10) {
@@ -109,11 +109,11 @@ import Testing
         #expect(seen == [ProxyNames.maximumRecords])
     }
 
-    /// Host names are those of any client of the proxy.
+    /// Host names come from untrusted clients.
     @Test(arguments: [
         "", ".", "..", "../x", "/etc/passwd", "a/b", ".hidden", "A", "x\0", String(repeating: "a", count: 254),
     ])
-    func onlyHostNamesAreFiles(host: String) { #expect(!ProxyTable.isFileName(host)) }
+    func rejectsUnsafeTableFileNames(host: String) { #expect(!ProxyTable.isFileName(host)) }
 
     @Test func theTableIsReadFromFiles() async throws {
         try await TemporaryDirectory.with { folder in

@@ -17,7 +17,7 @@ import Testing
         }
     }
 
-    @Test func manyAtOnce() async throws {
+    @Test func concurrentUnaryCalls() async throws {
         var configuration = RPCServerConfiguration()
         configuration.limits.maxConcurrentStreams = 7
         try await withLoopback(echoMethods, server: configuration) { client, _ in
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func serverStreamingOfNothing() async throws {
+    @Test func emptyServerStream() async throws {
         try await withLoopback(echoMethods) { client, _ in
             let words = try await client.withCall(method("Split")) { call in
                 try await call.send(ByteBuffer())
@@ -92,7 +92,7 @@ import Testing
         }
     }
 
-    @Test func aHandlersErrorIsTheStatus() async throws {
+    @Test func handlerErrorBecomesCallStatus() async throws {
         try await withLoopback(echoMethods) { client, _ in
             let error = await failure { try await client.unary(method("Fail"), ByteBuffer()) }
             #expect(error?.code == .failedPrecondition)

@@ -3,7 +3,7 @@ import StellarRPC
 import Synchronization
 import Testing
 
-/// Deadlines, cancellation, back-pressure, limits: what ends calls or holds them back.
+/// Deadlines, cancellation, backpressure and size limits.
 @Suite(.timeLimit(.minutes(10))) struct CallLifeTests {
     /// Handlers that report how they end; `Hang` never responds.
     static func hanging(_ ended: AsyncStream<String>.Continuation) -> [RPCMethodHandler] {
@@ -103,7 +103,7 @@ import Testing
     }
 
     /// A sender without a reader stops after a window and a buffer.
-    @Test func slowReaderHoldsTheServerBack() async throws {
+    @Test func slowReaderAppliesBackpressureToServer() async throws {
         let sent = Counter()
         let methods: [RPCMethodHandler] = [
             .serverStreaming(bytes: "Flood") { _, call in
@@ -135,7 +135,7 @@ import Testing
         }
     }
 
-    @Test func slowHandlerHoldsTheClientBack() async throws {
+    @Test func slowHandlerAppliesBackpressureToClient() async throws {
         let (gate, open) = AsyncStream.makeStream(of: Void.self)
         let methods: [RPCMethodHandler] = [
             .streaming(bytes: "Swallow") { call in

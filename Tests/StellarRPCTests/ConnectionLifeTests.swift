@@ -6,7 +6,7 @@ import Testing
 import Glibc
 #endif
 
-/// Connecting, losing, draining.
+/// Connecting, reconnecting and shutting down.
 @Suite(.timeLimit(.minutes(10))) struct ConnectionLifeTests {
     static func path() -> String { "/tmp/stellar-rpc-\(UInt64.random(in: 0...UInt64.max)).sock" }
 
@@ -145,7 +145,7 @@ import Glibc
         await second.shutdown(grace: .zero)
     }
 
-    @Test func anAddressThatTheHostLacksIsNamed() async throws {
+    @Test func bindFailsOnNonLocalAddress() async throws {
         let server = Self.server()
         // TEST-NET-1 (RFC 5737).
         let error = await failure { try await server.bind(.tcp(host: "192.0.2.1", port: 0)) }

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct FramingTests {
     /// Messages stay the same wherever output and input are cut.
-    @Test(arguments: 0..<32) func anyCut(seed: UInt64) throws {
+    @Test(arguments: 0..<32) func messagesSurviveArbitrarySplits(seed: UInt64) throws {
         var random = SplitMix64(seed: seed)
         let messages = (0..<Int.random(in: 1...20, using: &random)).map { number in
             ByteBuffer(repeating: UInt8(number), count: [0, 1, 5, 300, 70_000].randomElement(using: &random) ?? 0)
@@ -47,7 +47,7 @@ import Testing
         #expect(got == [ByteBuffer(bytes: [7, 8, 9])])
     }
 
-    @Test(arguments: [UInt8(1), 2, 255]) func flagsOtherThanZero(flag: UInt8) {
+    @Test(arguments: [UInt8(1), 2, 255]) func nonzeroFlagIsRejected(flag: UInt8) {
         var deframer = MessageDeframer(maxMessageSize: 10)
         let error = #expect(throws: RPCError.self) {
             try deframer.append(ByteBuffer(bytes: [flag, 0, 0, 0, 1, 7])) { _ in }
@@ -55,7 +55,7 @@ import Testing
         #expect(error?.code == .internalError)
     }
 
-    @Test func promisedBytesCostNothing() throws {
+    @Test func declaredLengthIsNotPreallocated() throws {
         var deframer = MessageDeframer(maxMessageSize: 1 << 30)
         try deframer.append(ByteBuffer(bytes: [0, 0x3F, 0xFF, 0xFF, 0xFF, 1])) { _ in }
         #expect(deframer.bufferedBytes == 1)

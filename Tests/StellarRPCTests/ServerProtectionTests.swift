@@ -69,7 +69,7 @@ import Testing
     }
 
     /// Without credit from the reader, a sender stops at the window.
-    @Test func windowHolds() throws {
+    @Test func flowControlWindowIsEnforced() throws {
         let (client, server) = try Self.pair()
         let stream = try client.submitRequest(Self.headers(), gate: nil)
         client.send(stream, message: ByteBuffer(repeating: 1, count: 200_000))
@@ -145,7 +145,7 @@ import Testing
     }
 
     /// Frames of any kind, cut and mixed up: an error or a GOAWAY, never a trap.
-    @Test(arguments: 0..<200) func anyBytes(seed: UInt64) throws {
+    @Test(arguments: 0..<200) func randomFramesNeverCrashSession(seed: UInt64) throws {
         var random = SplitMix64(seed: seed)
         let (client, server) = try Self.pair()
         let stream = try client.submitRequest(Self.headers(), gate: nil)

@@ -3,7 +3,7 @@ import Testing
 
 @Suite(.timeLimit(.minutes(10)))
 struct BucketsTests {
-    @Test func entriesComeInByteOrderAndOnlyOfThePrefix() async throws {
+    @Test func listsEntriesByPrefixInByteOrder() async throws {
         let directory = try TemporaryDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         let keys = [
@@ -21,7 +21,7 @@ struct BucketsTests {
         await database.close()
     }
 
-    @Test func settingTwiceReplacesAndRemovingTwiceIsFine() async throws {
+    @Test func setOverwritesAndRemoveIsIdempotent() async throws {
         let directory = try TemporaryDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write { connection in

@@ -34,13 +34,13 @@ struct DatabaseTests {
         await second.close()
     }
 
-    @Test func acknowledgedWriteIsInTheFilesOfAProcessThatNeverClosed() async throws {
+    @Test func acknowledgedWriteSurvivesCrash() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/test.db"
         let database = try await Database.open(path: path, schema: .local)
         for number in 0..<20 { try await database.write { try Buckets($0).set("\(number)", in: "b", to: []) } }
 
-        // What a kill -9 leaves: the two files as they are now, without the shared memory index.
+        // Simulate kill -9: copy the two files as they are now, without the shared memory index.
         try copy(path, to: directory.path + "/copy.db")
         try copy(path + "-wal", to: directory.path + "/copy.db-wal")
         let survivor = try await Database.open(path: directory.path + "/copy.db", schema: .local)
@@ -55,7 +55,7 @@ struct DatabaseTests {
         func level(_ durability: Database.Durability) async throws -> [[StorageValue]] {
             try await database.write(durability: durability) { try $0.rows("PRAGMA synchronous") }
         }
-        // FULL flushes the log before COMMIT returns; NORMAL does so with the next that does (sqlite.org/pragma.html).
+        // FULL flushes the log before COMMIT returns. NORMAL defers it to a later flush (sqlite.org/pragma.html).
         #expect(try await level(.durable) == [[.integer(2)]])
         #expect(try await level(.lazy) == [[.integer(1)]])
         #expect(try await level(.durable) == [[.integer(2)]])
@@ -63,7 +63,7 @@ struct DatabaseTests {
         await database.close()
     }
 
-    @Test func onlyTheOwnerReadsIt() async throws {
+    @Test func databaseFilesAreReadableOnlyByOwner() async throws {
         let directory = try TemporaryDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write { try Buckets($0).set("key", in: "bucket", to: [1]) }
@@ -75,7 +75,7 @@ struct DatabaseTests {
         await database.close()
     }
 
-    @Test func transactionThatThrowsLeavesNothing() async throws {
+    @Test func throwingTransactionIsRolledBack() async throws {
         struct Stop: Error {}
         let directory = try TemporaryDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
@@ -93,7 +93,7 @@ struct DatabaseTests {
         await database.close()
     }
 
-    @Test func lazyWritesAreSeenAtOnceAndKeepTheirOrder() async throws {
+    @Test func lazyWritesAreVisibleImmediatelyAndOrdered() async throws {
         let directory = try TemporaryDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await database.write(durability: .lazy) { try Buckets($0).set("a", in: "b", to: [1]) }
@@ -103,7 +103,7 @@ struct DatabaseTests {
         await database.close()
     }
 
-    @Test func manyWritersAtOnceAreSerial() async throws {
+    @Test func concurrentWritesAreSerialized() async throws {
         let directory = try TemporaryDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         try await withThrowingTaskGroup { group in
@@ -121,7 +121,7 @@ struct DatabaseTests {
         await database.close()
     }
 
-    @Test func closedDatabaseSaysSo() async throws {
+    @Test func closedDatabaseThrows() async throws {
         let directory = try TemporaryDirectory()
         let database = try await Database.open(path: directory.path + "/test.db", schema: .local)
         await database.close()
@@ -129,7 +129,7 @@ struct DatabaseTests {
         #expect(error?.code == .closed)
     }
 
-    @Test func fileThatIsNoDatabaseIsNamedAndLeftAlone() async throws {
+    @Test func rejectsInvalidFileWithoutChangingIt() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/test.db"
         let content = Array("this is not a database at all, but long enough to look like one".utf8)
@@ -140,7 +140,7 @@ struct DatabaseTests {
         #expect(try read(path) == content)
     }
 
-    @Test func directoryThatDoesNotExistIsNamed() async throws {
+    @Test func errorNamesMissingDirectory() async throws {
         let error = await #expect(throws: StorageError.self) {
             try await Database.open(path: "/nonexistent/x.db", schema: .local)
         }
@@ -149,7 +149,7 @@ struct DatabaseTests {
     }
 
     /// - Parameter headerFormat: 0 if the earlier version crashed before its first checkpoint.
-    @Test(arguments: [0, 1, 3] as [UInt8]) func fileOfAnEarlierVersionIsRefusedAndLeftAlone(
+    @Test(arguments: [0, 1, 3] as [UInt8]) func rejectsOlderFormatWithoutChangingIt(
         headerFormat: UInt8
     ) async throws {
         let directory = try TemporaryDirectory()
@@ -176,7 +176,7 @@ struct DatabaseTests {
         #expect(access(path + "-shm", F_OK) != 0)
     }
 
-    @Test func fileOfALaterVersionIsRefused() async throws {
+    @Test func rejectsNewerDatabaseFormat() async throws {
         let directory = try TemporaryDirectory()
         let path = directory.path + "/test.db"
         let database = try await Database.open(path: path, schema: .local)

@@ -5,7 +5,7 @@ import Testing
 struct AlarmTests {
     private static let far = Duration.seconds(3600)
 
-    /// Waits in a task of its own, beside `body`; returns when the wait has ended.
+    /// Waits in a separate task while `body` runs, and returns when the wait has ended.
     private func waiting(on alarm: Alarm, _ body: @escaping @Sendable () async -> Void) async {
         await withTaskGroup(of: Void.self) { group in
             group.addTask { await alarm.wait() }
@@ -32,7 +32,7 @@ struct AlarmTests {
         let alarm = Alarm()
         alarm.set(.now + Self.far)
         await waiting(on: alarm) { alarm.wake() }
-        // Also one that has begun for certain, and one without a deadline.
+        // Also wake a wait that has certainly started and has no deadline.
         alarm.set(nil)
         await waiting(on: alarm) {
             for _ in 0..<100 { await Task.yield() }
@@ -40,7 +40,7 @@ struct AlarmTests {
         }
     }
 
-    @Test func wakingBeforeTheWaitEndsTheNextOneAlone() async {
+    @Test func earlyWakeEndsOnlyTheNextWait() async {
         let alarm = Alarm()
         alarm.wake()
         alarm.wake()
@@ -51,7 +51,7 @@ struct AlarmTests {
         #expect(ContinuousClock.now >= deadline)
     }
 
-    @Test func anEarlierDeadlineEndsAWaitThatHasBegun() async {
+    @Test func earlierDeadlineShortensRunningWait() async {
         let alarm = Alarm()
         alarm.set(.now + Self.far)
         await waiting(on: alarm) {
@@ -60,7 +60,7 @@ struct AlarmTests {
         }
     }
 
-    @Test func theLastDeadlineCounts() async {
+    @Test func latestSetDeadlineApplies() async {
         let alarm = Alarm()
         alarm.set(.now + .milliseconds(20))
         let deadline = ContinuousClock.now + .milliseconds(80)
@@ -74,7 +74,7 @@ struct AlarmTests {
         }
     }
 
-    @Test func aRemovedDeadlineEndsNothing() async {
+    @Test func removedDeadlineDoesNotEndWait() async {
         let alarm = Alarm()
         alarm.set(.now + .milliseconds(1))
         alarm.set(nil)

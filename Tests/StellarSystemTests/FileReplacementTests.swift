@@ -14,10 +14,10 @@ struct FileReplacementTests {
     }
 
     @Test(arguments: [true, false])
-    func theNewFileIsWholeAndHasItsMode(isDurable: Bool) async throws {
+    func replacementHasFullContentAndMode(isDurable: Bool) async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/file"
-            // What a crash left, with a mode that would show a secret.
+            // A temporary file left by a crash, with a mode that would expose a secret.
             close(open("\(path).new", O_WRONLY | O_CREAT, 0o666))
             for bytes in [[1, 2, 3], [], [UInt8](repeating: 7, count: 300_000)] as [[UInt8]] {
                 try FileReplacement.replace(path, with: bytes, mode: 0o600, isDurable: isDurable)
@@ -37,7 +37,7 @@ struct FileReplacementTests {
                 try FileReplacement.replace(missing, with: [1], mode: 0o600)
             }
             #expect(create == FileReplacement.Failure(operation: "create", path: "\(missing).new", code: ENOENT))
-            // A folder is not replaced by a file.
+            // A directory cannot be replaced by a file.
             let folder = "\(directory)/folder"
             #expect(mkdir(folder, 0o700) == 0)
             let replace = #expect(throws: FileReplacement.Failure.self) {

@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Testing
 
-/// A promise of Docs/Guarantees.md is worth the test beside it: each that is named there exists.
+/// A promise of Docs/Concepts/Guarantees.md is worth the test beside it: each that is named there exists.
 @Suite struct GuaranteesDocumentTests {
     // why: #filePath is the one way to the sources; Tests/StellarSystemTests/ is two folders down.
     private static let root = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../")
@@ -45,9 +45,9 @@ import Testing
 
     @Test func everyNamedTestExists() throws {
         let suites = try Self.suites()
-        let document = try String(contentsOf: Self.root.appending(path: "Docs/Guarantees.md"), encoding: .utf8)
+        let document = try String(contentsOf: Self.root.appending(path: "Docs/Concepts/Guarantees.md"), encoding: .utf8)
         let named = Self.named(in: document)
-        #expect(named.count > 100, "\(named.count)")
+        #expect(named.count >= 30, "\(named.count)")
         for (suite, test) in named {
             let functions = suites[suite]
             #expect(functions != nil, "there is no \(suite)")

@@ -49,7 +49,7 @@ struct KeyedLockTests {
                 }
             }
             patient.cancel()
-            // One that can be cancelled, in the same line.
+            // A cancellable waiter in the same queue.
             let impatient = Task { try await lock.withLock(1) { order.update { $0.append("impatient") } } }
             impatient.cancel()
             await #expect(throws: CancellationError.self) { try await impatient.value }

@@ -4,7 +4,7 @@ import StellarLogs
 import StellarTestKit
 import Testing
 
-/// Logs of containers: their form, their files, and the program that writes them.
+/// Tests the container log format, log rotation, and the `stellar-log` binary.
 @Suite struct LogFileTests {
     private static let second: Int64 = 1_000_000_000
 
@@ -16,7 +16,7 @@ import Testing
         records.map { String(decoding: $0.text, as: UTF8.self) }
     }
 
-    @Test func timesAreThoseOfTheCalendar() {
+    @Test func timestampsMatchCalendar() {
         let known: [(Int64, String)] = [
             (0, "1970-01-01T00:00:00.000000000Z"), (951_782_399, "2000-02-28T23:59:59.000000000Z"),
             (951_782_400, "2000-02-29T00:00:00.000000000Z"), (1_709_251_200, "2024-03-01T00:00:00.000000000Z"),
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    @Test func whatIsPrintedInPiecesBecomesLines() {
+    @Test func splitsChunkedOutputIntoLines() {
         var (splitter, log) = (LogSplitter(.stderr), [UInt8]())
         let time = LogTime.bytes(Self.second)
         for piece in ["on", "e\ntwo\n\nth", "ree"] { splitter.add(Array(piece.utf8)[...], at: time, to: &log) }
@@ -47,7 +47,7 @@ import Testing
         #expect(records.allSatisfy { $0.stream == .stderr && $0.time == Self.second })
     }
 
-    @Test func aLineWithoutAnEndNeedsNoMemory() {
+    @Test func unterminatedLineIsWrittenInParts() {
         var (splitter, log) = (LogSplitter(.stdout), [UInt8]())
         let piece = [UInt8](repeating: UInt8(ascii: "x"), count: 10_000)
         for _ in 0..<100 { splitter.add(piece[...], at: LogTime.bytes(0), to: &log) }
@@ -55,7 +55,7 @@ import Testing
         #expect(records.count == 61 && records.allSatisfy { $0.text.count == LogSplitter.maximumText && !$0.isEnd })
     }
 
-    @Test func aLogHasAnEndAndIsReadAcrossItsFiles() async throws {
+    @Test func logIsBoundedAndReadAcrossRotations() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/log"
             var log = LogFile(path, maximumBytes: 1000, maximumFiles: 3)
@@ -78,17 +78,17 @@ import Testing
         }
     }
 
-    /// Otherwise nobody could see the last lines of a program that prints without end.
-    @Test func readingEndsWhereTheLogEndedAtItsStart() async throws {
+    /// Otherwise the last lines of a process that never stops writing could not be read.
+    @Test func readerStopsAtInitialEndOfLog() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/log"
             var log = LogFile(path, maximumBytes: 1000, maximumFiles: 3)
             for number in 1...10 { log.append(Self.line(number, "\(number)")) }
             var reader = LogReader(path)
             var last = LogReader(path)
-            reader.stopAtPresentEnd()
-            last.stopAtPresentEnd()
-            // The file that was the newest is another one by then, and gone in the end.
+            reader.stopAtCurrentEnd()
+            last.stopAtCurrentEnd()
+            // The newest file is rotated, and eventually deleted.
             for number in 11...40 { log.append(Self.line(number, "\(number)")) }
             #expect(Self.texts(last.last(3)) == ["8", "9", "10"])
             var read: [String] = []
@@ -100,7 +100,7 @@ import Testing
         }
     }
 
-    @Test func theStartsOfProcessesAreKeptBesideTheirLog() async throws {
+    @Test func recordsProcessStartTimes() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/log"
             #expect(LogStarts.read(of: path).isEmpty)
@@ -111,7 +111,7 @@ import Testing
         }
     }
 
-    @Test func aLogOfAnEarlierReleaseIsReadAsItIs() async throws {
+    @Test func readsLegacyLogAsPlainText() async throws {
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write("plain\nlines\n".utf8, to: "\(directory)/log")
             var reader = LogReader("\(directory)/log")
@@ -120,7 +120,7 @@ import Testing
         }
     }
 
-    /// As containerd's shim starts it.
+    /// Runs `stellar-log` as containerd's shim does.
     private func write(_ output: String, _ errors: String, to path: String, _ size: Int, _ files: Int) async throws {
         let program = BuiltProduct.path("stellar-log")
         let command =
@@ -128,7 +128,7 @@ import Testing
         try await ChildProcess.check("bash", ["-c", command])
     }
 
-    @Test(.timeLimit(.minutes(5))) func theProgramLosesNothing() async throws {
+    @Test(.timeLimit(.minutes(5))) func loggerLosesNoOutput() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/log"
             try await write("seq 1 200000", "echo oops; printf end", to: path, 100 << 20, 2)
@@ -146,11 +146,11 @@ import Testing
         }
     }
 
-    /// A program that prints bytes without a line end.
-    @Test(.timeLimit(.minutes(5))) func aLineOfAnyLengthNeedsLittleMemory() async throws {
+    /// The container writes bytes without ever ending the line.
+    @Test(.timeLimit(.minutes(5))) func loggerMemoryIsBoundedForLongLines() async throws {
         try await TemporaryDirectory.with { directory in
             let (program, length) = (BuiltProduct.path("stellar-log"), Soak.either(100_000_000, long: 1_000_000_000))
-            // The limit is that of address space, of which a program of Swift takes some 200 MB.
+            // The limit applies to address space, of which a Swift process needs about 200 MB.
             let command =
                 "ulimit -v 400000; exec \(program) files 2 path \(directory)/log size 1000000 "
                 + "3< <(head -c \(length) /dev/zero | tr '\\0' x; echo; echo end) 4< /dev/null 5> /dev/null"
@@ -160,7 +160,7 @@ import Testing
         }
     }
 
-    @Test(.timeLimit(.minutes(5))) func theProgramFillsNoDisk() async throws {
+    @Test(.timeLimit(.minutes(5))) func loggerDiskUsageIsBounded() async throws {
         try await TemporaryDirectory.with { directory in
             try await write("seq 1 200000", ":", to: "\(directory)/log", 100_000, 2)
             var size = 0
@@ -168,14 +168,14 @@ import Testing
                 var status = stat()
                 if stat("\(directory)/\(name)", &status) == 0 { size += Int(status.st_size) }
             }
-            // A file can have one write more.
+            // A file can exceed the limit by one write.
             #expect(size > 100_000 && size < 2 * (100_000 + 1_000_000))
             var reader = LogReader("\(directory)/log")
             #expect(Self.texts(reader.last(1)) == ["200000"])
         }
     }
 
-    @Test func aLineThatWasShownInPartEndsWithItsProcess() {
+    @Test func partialLineIsClosedWhenStreamEnds() {
         var (splitter, log) = (LogSplitter(.stdout), [UInt8]())
         splitter.add(Array("fatal".utf8)[...], at: LogTime.bytes(1), to: &log)
         for isOver in [false, true] { splitter.flush(at: LogTime.bytes(1), isOver: isOver, to: &log) }
@@ -183,7 +183,7 @@ import Testing
     }
 
     /// The writer has renamed `log.1`, and not yet `log`.
-    @Test func aLogIsWholeWhileItsFilesAreRenamed() async throws {
+    @Test func readsCompleteLogDuringRotation() async throws {
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write(Self.line(1, "old"), to: "\(directory)/log.2")
             try TemporaryDirectory.write(Self.line(2, "new"), to: "\(directory)/log")
@@ -192,7 +192,7 @@ import Testing
         }
     }
 
-    @Test(.requires(.root)) func aFullDiskCostsTheOldestLines() async throws {
+    @Test(.requires(.root)) func fullDiskDropsOldestLines() async throws {
         try await TemporaryDirectory.with { directory in
             try await MemoryDisk.with(at: "\(directory)/disk", kibibytes: 64) { disk in
                 var log = LogFile("\(disk.path)/log", maximumBytes: 10 << 20, maximumFiles: 3)
@@ -204,7 +204,7 @@ import Testing
                     return Self.texts(reader.last(5000))
                 }
                 log.append(Self.line(1, "1"))
-                #expect(all().first?.contains("55 bytes of output are lost") == true)
+                #expect(all().first?.contains("55 bytes of output were lost") == true)
                 let follower = open("\(disk.path)/log", O_RDONLY | O_CLOEXEC)
                 defer { close(follower) }
                 for number in 2...2000 { log.append(Self.line(number, "\(number)")) }

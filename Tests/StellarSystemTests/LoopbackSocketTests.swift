@@ -3,7 +3,7 @@ import StellarSystem
 import Testing
 
 struct LoopbackSocketTests {
-    @Test func aSocketThatTakesAPortOverGetsAllDatagrams() throws {
+    @Test func takeoverSocketReceivesAllDatagrams() throws {
         var port: UInt16 = 0
         let exclusive = LoopbackSocket.open(SOCK_DGRAM, port: &port)
         #expect(LoopbackSocket.takeOver(port: port) == -EADDRINUSE)

@@ -24,7 +24,7 @@ struct ProcFileTests {
         #expect(ProcFile.read("/dev/zero", limit: 1 << 20) == nil && errno == EFBIG)
     }
 
-    @Test func argumentsOfProcesses() async throws {
+    @Test func readsProcessArguments() async throws {
         #expect(ProcFile.commandLine(of: getpid()) == CommandLine.arguments)
         #expect(ProcFile.commandLine(of: .max) == nil)
     }

@@ -1,7 +1,7 @@
 import StellarSystem
 import Testing
 
-/// What the process gives back to the kernel.
+/// Tests that the process returns memory to the kernel.
 @Suite struct ProcessMemoryTests {
     /// In KiB, from /proc/self/smaps (proc_pid_smaps(5)).
     private func residentCode() throws -> Int {
@@ -14,7 +14,7 @@ import Testing
         return sum
     }
 
-    @Test func codeThatIsNotCalledLeavesTheMemory() throws {
+    @Test func releasesUnusedCodePages() throws {
         let before = try residentCode()
         ProcessMemory.returnCode()
         let after = try residentCode()

@@ -26,7 +26,7 @@ struct ProgramRunTests {
         #expect(outcome == .ended(.signalled(SIGTERM), output: [], errors: []))
     }
 
-    @Test func unreadInputBlocksNothing() async throws {
+    @Test func unreadInputDoesNotBlock() async throws {
         let outcome = try await Self.shell("exit 0", input: String(repeating: "x", count: 1 << 20)).outcome()
         #expect(outcome == .ended(.exited(0), output: [], errors: []))
     }
@@ -42,7 +42,7 @@ struct ProgramRunTests {
         #expect(reason.hasPrefix("could not be run: "))
     }
 
-    /// The tests of `CNIPlugin` also look at what is left of its children.
+    /// The `CNIPlugin` tests also check that its children are killed.
     @Test func hangingProgramIsKilled() async throws {
         let run = Self.shell("trap '' TERM; sleep 1000 & wait", timeLimit: .milliseconds(500))
         #expect(try await run.outcome() == .timedOut)

@@ -1,11 +1,11 @@
-/// Which targets may use which, by the tables of `Docs/Architecture.md`, and which do.
+/// The dependencies allowed by a table in `Docs/Internals/Architecture.md`.
 struct Arrows {
-    /// From a name to those that it may use.
+    /// The allowed dependencies of each target or directory.
     var allowed: [String: Set<String>]
 
-    /// Reads a table of Markdown: the first column has the names, the last what each may use.
+    /// Parses a Markdown table with names in its first column and their allowed dependencies in its last.
     ///
-    /// - Parameter heading: the first line of the table begins with it.
+    /// - Parameter heading: the start of the table's header row.
     init?(table heading: String, in document: [Substring]) {
         guard let start = document.firstIndex(where: { $0.hasPrefix(heading) }) else { return nil }
         allowed = [:]
@@ -17,13 +17,13 @@ struct Arrows {
         }
     }
 
-    /// What stands in backticks.
+    /// Returns the names in backticks.
     private static func names(_ cell: Substring) -> [String] {
         let parts = cell.split(separator: "`", omittingEmptySubsequences: false)
         return parts.indices.filter { $0 % 2 == 1 }.map { String(parts[$0]) }
     }
 
-    /// The names on a circle of arrows; empty where all go down.
+    /// The names that are in a dependency cycle or depend on one. Empty if there is no cycle.
     var circle: [String] {
         var rest = allowed
         while let free = rest.first(where: { $0.value.isDisjoint(with: Set(rest.keys).subtracting([$0.key])) })?.key {
@@ -34,13 +34,13 @@ struct Arrows {
 }
 
 extension Arrows {
-    /// Imports of the project's own modules that no arrow allows.
+    /// Imports of the project's own modules that the table does not allow.
     func breachesOfTargets(_ files: [SourceFile]) -> [String] {
         var found: [String] = []
         let targets = Set(allowed.keys)
         for file in files {
             guard let mine = allowed[file.target] else {
-                found.append("\(file.path): the table of targets in Docs/Architecture.md has no \(file.target)")
+                found.append("\(file.path): add \(file.target) to Docs/Internals/Architecture.md")
                 continue
             }
             for (line, module) in file.imports where targets.contains(module) && !mine.contains(module) {
@@ -50,14 +50,14 @@ extension Arrows {
         return found
     }
 
-    /// Uses of a type of another folder that no arrow allows, within one target.
+    /// Uses of types from other directories that the table does not allow, within one target.
     func breachesOfFolders(_ files: [SourceFile]) -> [String] {
         var home: [Substring: String] = [:]
         for file in files { for name in Self.declaredTypes(file) { home[name] = file.folder } }
         var found: [String] = []
         for file in files {
             guard let mine = allowed[file.folder] else {
-                found.append("\(file.path): the table of folders in Docs/Architecture.md has no \(file.folder)")
+                found.append("\(file.path): add \(file.folder) to Docs/Internals/Architecture.md")
                 continue
             }
             for (index, line) in file.code.enumerated() {
@@ -74,7 +74,7 @@ extension Arrows {
         line.split { !($0.isLetter || $0.isNumber || $0 == "_") }
     }
 
-    /// The types that a file declares at its top level and that other files see.
+    /// The non-private top-level types that a file declares.
     private static func declaredTypes(_ file: SourceFile) -> [Substring] {
         let keywords: Set<Substring> = ["struct", "class", "enum", "actor", "protocol", "typealias"]
         return file.code.compactMap { line in

@@ -1,6 +1,6 @@
-// House rules that need more than a regular expression: arrows between targets and between the folders of the daemon,
-// and the length of functions. Reads the paths to check from standard
-// input, prints every breach as `RULE`, then lines, and ends with 1 if there is one.
+// Checks the project rules that need more than a regular expression: dependencies between targets and between the
+// daemon's directories, and function length. Reads paths from standard input, prints each violated rule with its
+// locations, and exits with status 1 if there are any.
 
 import FoundationEssentials
 import Glibc
@@ -19,24 +19,25 @@ while let line = readLine() { paths.append(line) }
 
 let sources = paths.filter { $0.hasPrefix("Sources/") && $0.hasSuffix(".swift") && !$0.contains("/Generated/") }
     .compactMap(SourceFile.init(path:))
-let document = SourceFile(path: "Docs/Architecture.md")?.lines ?? []
+let page = "Docs/Internals/Architecture.md"
+let document = SourceFile(path: page)?.lines ?? []
 
 if let targets = Arrows(table: "| target |", in: document) {
-    report("an arrow between targets that Docs/Architecture.md does not draw", targets.breachesOfTargets(sources))
-    report("targets that depend on each other in Docs/Architecture.md", targets.circle)
+    report("an import that \(page) does not allow", targets.breachesOfTargets(sources))
+    report("a dependency cycle between targets in \(page)", targets.circle)
 } else {
-    report("Docs/Architecture.md has no table of targets", ["| target | … |"])
+    report("\(page) has no table of targets", ["| target | … |"])
 }
 if CommandLine.arguments.contains("--arrows") {
     let daemon = sources.filter { $0.target == "StellarDaemon" }
     for line in Arrows.actual(daemon) { print(line) }
 }
-if let folders = Arrows(table: "| folder |", in: document) {
+if let folders = Arrows(table: "| directory |", in: document) {
     let daemon = sources.filter { $0.target == "StellarDaemon" }
-    report("an arrow between folders that Docs/Architecture.md does not draw", folders.breachesOfFolders(daemon))
-    report("folders that depend on each other in Docs/Architecture.md", folders.circle)
+    report("a dependency between directories that \(page) does not allow", folders.breachesOfFolders(daemon))
+    report("a dependency cycle between directories in \(page)", folders.circle)
 } else {
-    report("Docs/Architecture.md has no table of folders", ["| folder | … |"])
+    report("\(page) has no table of directories", ["| directory | … |"])
 }
 
 report("a function that is too long", sources.flatMap(Functions.breaches))

@@ -6,10 +6,10 @@ import Logging
 @testable import StellarRPC
 @testable import StellarState
 
-/// The authority of all inputs: a new one takes longer than an input.
+/// A CA shared by all inputs, because creating one takes longer than running an input.
 private let authority = try? CertificateAuthority.make(name: "fuzz")
 
-/// What hosts, people and programs send to be let in. The first byte chooses.
+/// Fuzzes the data that nodes and clients send to authenticate or join. The first byte selects the parser.
 @Sendable func fuzzAccess(_ input: [UInt8]) {
     guard let first = input.first else { return }
     let bytes = Array(input.dropFirst())
@@ -31,7 +31,7 @@ private let authority = try? CertificateAuthority.make(name: "fuzz")
         require(certificate.fingerprint.count == 32, "a certificate has a fingerprint")
         _ = certificate.uris.compactMap(AccessIdentity.init)
     case 3:
-        // The key of a host that wants to become a node.
+        // The public key of a joining node.
         guard
             let made = try? authority?.issue(subject: "a", uri: "stellar://c/node/a", isServer: true, publicKey: bytes)
         else { return }
@@ -44,7 +44,7 @@ private let authority = try? CertificateAuthority.make(name: "fuzz")
     case 8: fuzzProof(bytes)
     default:
         guard let method = RPCMethod(path: text) else { return }
-        // Only methods of admission are for strangers.
+        // Only methods of the Access service are open to unauthenticated clients.
         let isOpen = MethodAccess.needed(for: method) == .everyone
         require(!isOpen || method.path.hasPrefix("/stellar.services.access.v1.Access/"), "others need a role")
     }
@@ -64,7 +64,7 @@ private func fuzzAdmission(_ bytes: [UInt8]) {
     require(made?.uris.compactMap(AccessIdentity.init) == [owner], "an admitted host has its own name and no other")
 }
 
-/// A method and the name in a certificate, a line each.
+/// The input is a method and the name in a certificate, one per line.
 private func fuzzAuthorizer(_ text: String) {
     let lines = text.split(separator: "\n").map(String.init)
     guard lines.count == 2, let method = RPCMethod(path: lines[0]) else { return }
@@ -75,7 +75,7 @@ private func fuzzAuthorizer(_ text: String) {
         fingerprint: ""
     )
     let caller = Caller.tls(.init(client: "", server: ""), certificate: certificate)
-    var members = MembersOnly(cluster: "c", isRevoked: { _, _ in false }, logger: Logger(label: "fuzz"))
+    var members = ClusterAuthorizer(cluster: "c", isRevoked: { _, _ in false }, logger: Logger(label: "fuzz"))
     guard (try? members.authorize(caller, calling: method)) != nil, MethodAccess.needed(for: method) != .everyone else {
         return
     }

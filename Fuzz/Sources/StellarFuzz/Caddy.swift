@@ -5,6 +5,6 @@ func fuzzCaddyOutput(_ input: [UInt8]) {
     _ = AccessLog.entry(from: input[...])
     var counts = RequestCounts()
     if let request = AccessLog.summary(of: input[...]) { counts.add(status: request.status, seconds: request.seconds) }
-    _ = CaddyProgram.errorMessage(in: input)
+    _ = CaddyBinary.errorMessage(in: input)
     _ = CaddyVersion(String(decoding: input, as: UTF8.self))
 }

@@ -3,18 +3,19 @@
 private let key = GossipKey([UInt8](repeating: 0x5A, count: 16))
 private let loopback = WireAddress([127, 0, 0, 1]) ?? .none
 
-/// Codecs with and without a label and a key: those of Seeds/packet and Seeds/stream.
+/// Codecs with and without a label and a key, matching those used for Seeds/packet and Seeds/stream.
 private let codecs: [PacketCodec] = [[], Array("prod".utf8)].flatMap { label in
     [nil, key.map { Keyring($0) }].map { keyring in
         PacketCodec(label: label, keyring: keyring)
     }
 }
 
-/// A datagram. The first byte chooses the codec. The decoded messages are encoded and decoded again, and given to a machine.
+/// Fuzzes a gossip datagram. The first byte selects the codec. Decoded messages are round-tripped and fed to a state
+/// machine.
 @Sendable func fuzzPacket(_ input: [UInt8]) {
     guard let first = input.first else { return }
     var codec = codecs[Int(first) % codecs.count]
-    // A fuzzer cannot guess the tag of a sealed block, so the input after the first byte is its content.
+    // A fuzzer cannot guess an authentication tag, so the rest of the input is used as the plaintext.
     let isSealed = first & 0x80 != 0 && codec.keyring != nil
     if !isSealed { codec.keyring = nil }
     var numbers = Numbers(state: UInt64(first))
@@ -52,7 +53,7 @@ private func sealed(_ bytes: [UInt8], _ codec: PacketCodec) -> [UInt8]? {
     return try? raw.encode([bytes], hasChecksum: false, nonce: { nonce })
 }
 
-/// Gives messages to a machine; it must stay sound after each.
+/// Feeds messages to a state machine, and checks its invariants after each one.
 private func deliver(_ messages: [GossipMessage], _ numbers: inout Numbers) {
     var now = GossipTime(nanoseconds: 0)
     let endpoint = GossipEndpoint(address: loopback, port: 7946)
@@ -60,7 +61,7 @@ private func deliver(_ messages: [GossipMessage], _ numbers: inout Numbers) {
     for message in messages {
         machine.receive(message, from: endpoint, now: now, using: &numbers)
         requireSound(&machine)
-        // Sometimes a while passes.
+        // Occasionally advance the clock.
         if numbers.next() & 3 == 0 { pass(&machine, &now, &numbers) }
     }
     for _ in 0..<4 { pass(&machine, &now, &numbers) }
@@ -100,7 +101,8 @@ private func requireSound(_ machine: inout MembershipMachine) {
     }
 }
 
-/// A stream. The first byte chooses the codec and the side that opened it. The sizes of the pieces must not matter.
+/// Fuzzes a gossip stream. The first byte selects the codec and the initiating side. The result must not depend on
+/// chunk sizes.
 @Sendable func fuzzStream(_ input: [UInt8]) {
     guard let first = input.first else { return }
     var packets = codecs[Int(first) % codecs.count]

@@ -1,6 +1,6 @@
 @testable import StellarLogs
 
-/// What a container prints, in pieces whose sizes must not matter; and the input as a line of a log.
+/// Fuzzes container output, whose result must not depend on chunk sizes. Also parses the input as a log line.
 @Sendable func fuzzLog(_ input: [UInt8]) {
     let time = LogTime.bytes(1_798_000_000_123_456_789)
     func log(_ size: Int) -> [UInt8] {

@@ -19,14 +19,14 @@ private func madeZone(_ records: [Record]) -> Zone {
 
 private let servers = [DNSUpstream(host: "10.0.0.1"), DNSUpstream(host: "10.0.0.2")]
 
-/// What a replica that is checked says over HTTP.
+/// Fuzzes a replica's response to an HTTP health check.
 @Sendable func fuzzResponse(_ input: [UInt8]) {
     guard let response = HTTPResponse(input) else { return }
     require((200...599).contains(response.status), "a response has a final status")
     require(response.body.count <= input.count, "a response is no longer than its bytes")
 }
 
-/// A query of a client, a response of an upstream server, and the log of a zone.
+/// Parses the input as a client's DNS query, an upstream response, and a zone change log.
 @Sendable func fuzzDNS(_ input: [UInt8]) {
     LiveZone().update(with: ZoneChange.decode(lines: input[...]))
     if let message = try? DNSMessage(input) {
@@ -56,7 +56,7 @@ private func requireResponse(_ response: [UInt8], to query: [UInt8], overStream:
     require((try? DNSMessage(response)) != nil, "a response decodes")
 }
 
-/// The input as a response to its own query; then behind the right id and question.
+/// Uses the input as the response to its own query, first unchanged and then with the correct ID and question.
 private func fuzzForwarding(
     _ input: [UInt8],
     _ query: DNSQuery,
@@ -70,7 +70,7 @@ private func fuzzForwarding(
     var forwarding = Forwarding(forwarded, servers: servers)
     guard case .send(_, _, let sent) = forwarding.start(using: &generator) else { return }
     _ = forwarding.received(input, using: &generator)
-    // The flags and counts of the input, and what follows its own question, behind the question that was sent.
+    // Keep the input's flags, counts and records, but substitute the question that was sent.
     let end = DNSHeader.byteCount + forwarded.questionByteCount
     var reply =
         Array(sent.prefix(end)) + input.dropFirst(min(input.count, DNSHeader.byteCount + query.questionBytes.count))
@@ -88,7 +88,7 @@ private func fuzzForwarding(
     }
 }
 
-/// A query of the proxy, and the name of a host as a client gives it.
+/// Parses the input as a DNS query from the proxy, and as a host name from a client.
 @Sendable func fuzzProxy(_ input: [UInt8]) {
     let here = ProxyTarget(address: IPv4Address(127, 0, 0, 1), port: 1)
     for table in [nil, [], Array(repeating: here, count: 1000)] {
@@ -125,7 +125,7 @@ private func fuzzForwarding(
     }
 }
 
-/// Output of CNI plugins and iptables, and files of the host. The first byte chooses.
+/// Fuzzes the output of CNI plugins and iptables, and host files. The first byte selects the parser.
 @Sendable func fuzzCNI(_ input: [UInt8]) {
     guard let first = input.first else { return }
     let bytes = Array(input.dropFirst())

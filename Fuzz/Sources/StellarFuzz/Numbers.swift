@@ -1,5 +1,5 @@
-/// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014). The choices
-/// of an input are the same in each run.
+/// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014). Makes the random choices
+/// for an input reproducible.
 struct Numbers: RandomNumberGenerator {
     var state: UInt64
 

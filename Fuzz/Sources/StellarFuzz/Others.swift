@@ -17,7 +17,8 @@ import FoundationEssentials
     require(!script.nodes.isEmpty && script.steps.allSatisfy { $0.time <= script.duration }, "a scenario can be played")
 }
 
-/// Texts of an app file or a command. The first byte chooses the kind. A parsed value must survive its text.
+/// Fuzzes values from an app file or command line. The first byte selects the type. A parsed value must round-trip
+/// through its text form.
 @Sendable func fuzzValues(_ input: [UInt8]) {
     guard let first = input.first else { return }
     let text = String(decoding: input.dropFirst(), as: UTF8.self)
@@ -42,7 +43,8 @@ import FoundationEssentials
     }
 }
 
-/// Responses of a registry and its token server, output of a credential helper, configuration files. The first byte chooses.
+/// Fuzzes registry and token server responses, credential helper output, and configuration files. The first byte
+/// selects the parser.
 @Sendable func fuzzRegistry(_ input: [UInt8]) {
     guard let first = input.first else { return }
     let bytes = Data(input.dropFirst())
@@ -60,7 +62,7 @@ import FoundationEssentials
     case 4:
         for challenge in AuthChallenge.parse(text) { require(!challenge.scheme.isEmpty, "a challenge has a scheme") }
     case 7:
-        guard let token = RegistryAuthority.token(in: bytes) else { return }
+        guard let token = RegistryAuthenticator.token(in: bytes) else { return }
         require(!token.utf8.contains { $0 < 33 || $0 > 126 }, "a token has only characters that a header may have")
     case 8: _ = try? CredentialHelper(name: "fuzz", file: "fuzz").read(Array(bytes))
     case 9:

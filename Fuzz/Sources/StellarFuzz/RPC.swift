@@ -4,7 +4,7 @@ import NIOCore
 
 @testable import StellarRPC
 
-/// gRPC frames. The first byte sets the size of the pieces; the messages must not depend on it.
+/// Fuzzes gRPC framing. The first byte sets the chunk size, which must not affect the decoded messages.
 @Sendable func fuzzDeframer(_ input: [UInt8]) {
     guard let first = input.first else { return }
     func messages(_ piece: Int) -> ([ByteBuffer], failed: Bool) {
@@ -27,7 +27,7 @@ import NIOCore
     require(whole == cut, "the sizes of the pieces do not matter")
 }
 
-/// A server connection without its socket: the session and the machine, with handlers that respond at once.
+/// Fuzzes a server connection's session and state machine without a socket. Handlers respond immediately.
 @Sendable func fuzzHTTP2(_ input: [UInt8]) {
     guard let piece = input.first.map({ Int($0) + 1 }) else { return }
     var configuration = RPCServerConfiguration()
@@ -39,7 +39,7 @@ import NIOCore
     let now = NIODeadline.uptimeNanoseconds(1)
     var machine = ServerConnectionMachine(methods: fuzzMethods, configuration: configuration, now: now)
     machine.activated(now: now)
-    // The input follows the preface, which a fuzzer hardly guesses.
+    // Prepend the connection preface, which a fuzzer is unlikely to guess.
     var rest = (Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8) + input.dropFirst())[...]
     while !rest.isEmpty, !session.wantsClose {
         do throws(HTTP2Error) {
@@ -96,7 +96,7 @@ private func perform(
     return true
 }
 
-/// Fields of a request: name, zero, value, zero, and so on.
+/// Fuzzes request headers. The input is a NUL-separated list of alternating names and values.
 @Sendable func fuzzHeaders(_ input: [UInt8]) {
     let parts = input.split(separator: 0, omittingEmptySubsequences: false).map { String(decoding: $0, as: UTF8.self) }
     var fields = [HTTP2Header(":method", "POST"), HTTP2Header("content-type", "application/grpc")]
@@ -142,7 +142,7 @@ private func perform(
     _ = try? session.respond(to: bytes)
 }
 
-/// Both sides of TLS; run.sh makes the certificate.
+/// Fuzzes the TLS client and server. run.sh creates the certificate.
 @Sendable func fuzzTLS(_ input: [UInt8]) {
     guard let first = input.first, var engine = try? TLSSources.shared(first & 1 == 0).makeEngine(host: "localhost")
     else {

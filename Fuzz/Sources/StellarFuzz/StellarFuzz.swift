@@ -1,7 +1,7 @@
 import CFuzzer
 import Glibc
 
-/// All decoders of data from peers, files and the kernel. `FUZZ_TARGET` chooses one by its name.
+/// The fuzz targets for decoders of data from peers, files and the kernel. `FUZZ_TARGET` selects one by name.
 let targets: [String: @Sendable ([UInt8]) -> Void] = [
     "access": fuzzAccess,
     "appfile": fuzzAppFile,
@@ -70,7 +70,7 @@ public func start(
     return LLVMFuzzerRunDriver(&count, &arguments) { test($0, $1) }
 }
 
-/// A condition that holds for every input. Without it the program aborts, and the fuzzer keeps the input.
+/// Asserts an invariant. If it fails, the process aborts and the fuzzer saves the input.
 func require(_ condition: Bool, _ what: String) {
     guard !condition else { return }
     // Not print: abort loses buffered output.

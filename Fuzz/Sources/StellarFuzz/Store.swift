@@ -3,8 +3,8 @@
 
 private let now = StoreTime(monotonic: MonotonicTime(nanoseconds: 0), unixMilliseconds: 1_770_000_000_000)
 
-/// Messages of the store: a byte that chooses, then either one gossip message, or the messages of an exchange, each behind
-/// its length in two bytes. A decoded message is encoded and decoded again, and given to a machine that must stay sound.
+/// Fuzzes store messages. The first byte selects either one gossip message or an exchange of messages with two-byte
+/// length prefixes. Decoded messages are round-tripped and fed to a state machine, whose invariants must hold.
 @Sendable func fuzzStore(_ input: [UInt8]) {
     guard let first = input.first else { return }
     var numbers = Numbers(state: UInt64(first))
@@ -29,7 +29,7 @@ private func receive(_ bytes: [UInt8], _ machine: inout StoreMachine, _ numbers:
     require((try? StoreMessage(message.encoded())) == message, "a decoded message survives the wire")
     try? machine.receive(bytes, now: now, using: &numbers)
     drain(&machine)
-    // Twice is as good as once.
+    // Receiving a message twice must be idempotent.
     let (digest, vector) = (machine.digest, machine.vector)
     try? machine.receive(bytes, now: now, using: &numbers)
     drain(&machine)

@@ -1,45 +1,51 @@
 import StellarPlatform
 
-/// What a certificate of the cluster allows.
+/// The level of API access that a client certificate grants. Each role includes the ones before it.
 public enum AccessRole: String, Sendable, Hashable, CaseIterable {
-    /// Reads what the cluster has and does, except environments and keys.
+    /// Read-only access to the cluster, excluding environment variables and keys.
     case view
-    /// Also changes apps, within what cannot make it root on a node.
+    /// Permission to change apps, except with settings that could give root access to a node.
     case deploy
-    /// Everything that a person can do.
+    /// Full access for an operator.
     case admin
-    /// A node of the cluster: also the calls between daemons.
+    /// The role of a node, which also allows the internal calls between daemons.
     case node
 
-    /// Whether it allows what `other` allows.
+    /// Returns whether this role has all of the permissions of `other`.
     public func includes(_ other: AccessRole) -> Bool {
         let order: [AccessRole] = [.view, .deploy, .admin, .node]
         return (order.firstIndex(of: self) ?? 0) >= (order.firstIndex(of: other) ?? order.count)
     }
 }
 
-/// The name in a certificate of the cluster: the URI `stellar://CLUSTER/ROLE/NAME`, followed by `/PATTERN` for each of its ``apps``.
+/// The identity in a certificate that the cluster issued.
 ///
-/// It has no address, so a node keeps its certificate when its address changes.
+/// It is encoded as the URI `stellar://CLUSTER/ROLE/NAME`, followed by `/PATTERN` for each entry in ``apps``. It
+/// contains no IP address, so a node's certificate stays valid when its address changes.
 public struct AccessIdentity: Sendable, Hashable, CustomStringConvertible {
-    /// The cluster's id.
+    /// The ID of the cluster that issued the certificate.
     public var cluster: String
+    /// The role that the certificate grants.
     public var role: AccessRole
-    /// Of the node, person or program.
+    /// The name of the node, user or automated client.
     public var name: String
-    /// The names of the apps that its role is limited to, in which `*` is any text; none is all.
+    /// Patterns for the names of the apps that the role is limited to. If empty, the role applies to all apps.
+    ///
+    /// In a pattern, `*` matches any sequence of characters. Only the view and deploy roles can be limited.
     public var apps: [String] = []
 
+    /// Creates an identity that is not limited to specific apps.
     public init(cluster: String, role: AccessRole, name: String) {
         (self.cluster, self.role, self.name) = (cluster, role, name)
     }
 
-    /// What all of them begin with.
+    /// The prefix of every identity URI.
     public static let scheme = "stellar://"
 
-    /// - Returns: nil for any other URI.
+    /// Parses an identity URI. Returns `nil` if the URI is malformed, or limits the admin or node role to specific
+    /// apps.
     public init?(uri: String) {
-        // In bytes: each call of the API reads one, and characters are slow.
+        // This runs on every API call, so parse bytes, which is faster than parsing characters.
         guard uri.utf8.starts(with: Self.scheme.utf8) else { return nil }
         let parts = uri.utf8.dropFirst(Self.scheme.utf8.count)
             .split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false).map { Substring($0) }
@@ -52,30 +58,31 @@ public struct AccessIdentity: Sendable, Hashable, CustomStringConvertible {
         else { return nil }
     }
 
+    /// The identity as a URI, such as `stellar://CLUSTER/deploy/ci`. The name and the app patterns are percent-encoded.
     public var uri: String {
         Self.prefix(cluster: cluster, role) + ([name] + apps).map(Self.encode).joined(separator: "/")
     }
 
-    /// Whether a text can be one of ``apps``.
+    /// Returns whether `text` is a valid pattern for ``apps``.
     package static func isPattern(_ text: String) -> Bool {
         (1...63).contains(text.utf8.count)
             && text.utf8.allSatisfy("abcdefghijklmnopqrstuvwxyz0123456789-*".utf8.contains)
     }
 
-    /// Whether its role holds for an app.
+    /// Returns whether the identity's role applies to the named app.
     public func covers(app: String) -> Bool {
         apps.isEmpty || Self.isPattern(app) && apps.contains { fnmatch($0, app, 0) == 0 }
     }
 
-    /// What the URIs of all with a role in a cluster begin with.
+    /// Returns the URI prefix that is shared by all identities with the given cluster and role.
     public static func prefix(cluster: String, _ role: AccessRole) -> String {
         "\(scheme)\(cluster)/\(role.rawValue)/"
     }
 
-    /// `admin alice`
+    /// The role and the name, such as `admin alice`.
     public var description: String { "\(role.rawValue) \(name)" }
 
-    /// Percent-encoding (RFC 3986, section 2.1) of everything but letters, digits, `-`, `.` and `_`.
+    /// Percent-encodes (RFC 3986, section 2.1) every byte except ASCII letters, digits, `-`, `.` and `_`.
     public static func encode(_ name: String) -> String {
         name.utf8.map { byte in
             switch byte {

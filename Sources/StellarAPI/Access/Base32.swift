@@ -1,4 +1,4 @@
-/// Bytes as text that people read aloud and type: Crockford's base 32, without padding (crockford.com/base32.html).
+/// Crockford's Base32 encoding without padding, which is easy to read aloud and type (crockford.com/base32.html).
 package enum Base32 {
     private static let digits = Array("0123456789abcdefghjkmnpqrstvwxyz".utf8)
 
@@ -16,9 +16,9 @@ package enum Base32 {
         return String(decoding: text, as: UTF8.self)
     }
 
-    /// Takes capital letters, `o` for 0, and `i` and `l` for 1.
+    /// Decodes text case-insensitively, reading `o` as 0, and `i` and `l` as 1.
     ///
-    /// - Returns: nil for any other text; without the last bits that make no byte.
+    /// - Returns: The bytes, or `nil` if a character is invalid. Trailing bits that do not fill a byte are dropped.
     package static func bytes(_ text: some StringProtocol) -> [UInt8]? {
         var (bytes, buffer, bits) = ([UInt8](), 0, 0)
         for letter in text.lowercased().utf8 {

@@ -1,17 +1,17 @@
 package import StellarRPC
 
-/// What admits a host without a person, or gives a login: `stl1-` and 57 letters.
+/// A token that admits a node without manual approval, or grants a login. Its format is `stl1-` and 57 characters.
 ///
-/// It has the fingerprint of the cluster's authority, so the new node sends its secret to no other cluster.
+/// The token pins the fingerprint of the cluster's CA, so a joining node never sends the secret to another cluster.
 package struct JoinToken: Sendable, Hashable {
-    /// Names it in the store, and in lists.
+    /// The token's public ID, used in the store and in listings.
     package var id: String
     private var secret: [UInt8]
     /// The first bytes of `CertificateAuthority.fingerprint`.
     private var pin: [UInt8]
 
     package static let mark = "stl1-"
-    /// 40, 120 and 120 bits: each a whole number of letters.
+    /// The sizes are 40, 120 and 120 bits, so that each part is a whole number of Base32 characters.
     private static let (idBytes, secretBytes, pinBytes) = (5, 15, 15)
 
     package init(authority: CertificateAuthority) {
@@ -21,21 +21,23 @@ package struct JoinToken: Sendable, Hashable {
         pin = Array(authority.fingerprint.prefix(Self.pinBytes))
     }
 
-    /// - Throws: `RPCError` that shows nothing of the text.
+    /// Parses a token and verifies its checksum.
+    ///
+    /// - Throws: `RPCError` if the token is invalid. The message never includes the token.
     package init(_ text: String) throws(RPCError) {
-        // Strangers send it.
+        // Limit the length, because unauthenticated clients supply this text.
         let text = String(decoding: text.utf8.prefix(256), as: UTF8.self).filter { !$0.isWhitespace }
         let count = Self.idBytes + Self.secretBytes + Self.pinBytes
         guard text.hasPrefix(Self.mark), let bytes = Base32.bytes(text.dropFirst(Self.mark.count).dropLast()),
             bytes.count == count
         else {
-            throw RPCError(.invalidArgument, "it is no token: one begins with \(Self.mark) and has 62 characters")
+            throw RPCError(.invalidArgument, "invalid token: a token starts with \(Self.mark) and has 62 characters")
         }
         id = Base32.text(bytes.prefix(Self.idBytes))
         secret = Array(bytes.dropFirst(Self.idBytes).prefix(Self.secretBytes))
         pin = Array(bytes.suffix(Self.pinBytes))
         guard self.text.last == text.lowercased().last else {
-            throw RPCError(.invalidArgument, "a letter of the token is wrong; copy it again")
+            throw RPCError(.invalidArgument, "invalid token: the checksum does not match; copy the token again")
         }
     }
 
@@ -44,13 +46,13 @@ package struct JoinToken: Sendable, Hashable {
         return Self.mark + body + String(Base32.text(Digest.sha256(Array(body.utf8))).prefix(1))
     }
 
-    /// What the store has instead of the secret. It covers the authority, so that a token ends with it, whatever a stranger
-    /// writes into its text.
+    /// The hash that is stored in place of the secret. It covers the CA pin, so a client cannot edit the pin to keep
+    /// using the token after the CA is replaced.
     package var hash: [UInt8] { Digest.sha256(secret + pin) }
 
-    /// The same for the token of a login. It differs, so that no node takes it for the token of a host.
+    /// The stored hash of a login token. It differs from ``hash``, so that a login token cannot be used to join a node.
     package var loginHash: [UInt8] { Digest.sha256(hash) }
 
-    /// Whether it is of this authority's cluster.
+    /// Returns whether the token was issued for the given CA.
     package func isFor(_ authority: CertificateAuthority) -> Bool { authority.fingerprint.starts(with: pin) }
 }

@@ -1,13 +1,15 @@
 public import StellarRPC
 
-/// Who may call a method.
+/// The permission that is required to call an API method.
 public enum MethodAccess: Sendable, Hashable {
-    /// Also callers that the cluster does not know.
+    /// Any client may call the method, including unauthenticated ones.
     case everyone
-    /// Callers with this role, or one that includes it.
+    /// The caller needs this role, or one that includes it.
     case role(AccessRole)
 
-    /// What a method needs. One that is not listed needs the role of a node, so a new method is closed until someone opens it.
+    /// Returns the permission that a method requires.
+    ///
+    /// Methods that are not listed explicitly require ``AccessRole/node``, so new methods are restricted by default.
     public static func needed(for method: RPCMethod) -> MethodAccess {
         table[method.path] ?? .role(.node)
     }
@@ -93,7 +95,7 @@ public enum MethodAccess: Sendable, Hashable {
             Methods.Node.setupContainerNetwork, Methods.Node.createContainer, Methods.Node.deleteContainer,
             Methods.Node.restartContainer, Methods.Node.deleteImage,
             Methods.Proxy.reload, Methods.Proxy.config, Methods.Proxy.setCertificate,
-            // The host unpacks the archive, as root.
+            // The archive is unpacked as root on the host.
             Methods.Volumes.restore,
         ]
     }()

@@ -1,21 +1,23 @@
 public import StellarRPC
 
-/// The TLS files of a client, with the meaning of the original's command line.
+/// The TLS settings of a client, as paths of PEM files.
 ///
-/// A certificate without key is the authority that the daemon's certificate must come from. A certificate with key is
-/// the client's own; the daemon's certificate must then come from `authorities`, or from the system's roots if that is
-/// nil.
+/// The meaning of ``certificate`` depends on ``key``, as in the original Stellar's CLI:
+///
+/// - With a key, it is the client certificate. The daemon is verified against ``authorities``, or against the system's
+///   trust roots if that is `nil`.
+/// - Without a key, it is the CA certificate that the daemon is verified against.
 public struct ClientTLS: Sendable, Hashable {
-    /// The path of a PEM file with a certificate.
+    /// The path of the client certificate, or of a CA certificate if ``key`` is `nil`.
     public var certificate: String?
-    /// The path of a PEM file with the key of the certificate.
+    /// The path of the client certificate's private key.
     public var key: String?
-    /// The path of a PEM file with the certificates of authorities.
+    /// The path of the CA certificates that the daemon is verified against.
     public var authorities: String?
-    /// Whether the client accepts any certificate of the daemon.
+    /// Whether to skip verifying the daemon's certificate. This leaves the connection open to interception.
     public var skipVerification: Bool
 
-    /// Creates the files; without arguments, the connection is plaintext.
+    /// Creates TLS settings. With the default arguments, the connection uses plaintext.
     public init(
         certificate: String? = nil,
         key: String? = nil,
@@ -28,24 +30,27 @@ public struct ClientTLS: Sendable, Hashable {
         self.skipVerification = skipVerification
     }
 
-    /// A file that is missing.
+    /// An invalid combination of TLS settings.
     public enum Problem: Error, Hashable, CustomStringConvertible {
-        /// There is a key without its certificate.
+        /// A key is set without a certificate.
         case keyAlone
-        /// There are a certificate and authorities, so the certificate is the client's own, and its key is missing.
+        /// A certificate and CA certificates are set, but the client certificate's key is not.
         case keyMissing
 
+        /// A message that names the missing setting.
         public var description: String {
             switch self {
-            case .keyAlone: "the client key has no certificate; set certificate, too"
-            case .keyMissing: "the client certificate has no key; set key, too"
+            case .keyAlone: "a client key was given without a client certificate; set both"
+            case .keyMissing: "a client certificate was given without its key; set both"
             }
         }
     }
 
-    /// The configuration for `RPCClientConfiguration`; nil for plaintext.
+    /// Returns the TLS configuration for `RPCClientConfiguration`, or `nil` for plaintext.
     ///
-    /// - Throws: ``Problem`` if a file is missing.
+    /// This method does not open the files.
+    ///
+    /// - Throws: ``Problem`` if only one of the client certificate and its key is set.
     public func configuration() throws(Problem) -> RPCTLSConfiguration.Client? {
         if key != nil, certificate == nil { throw .keyAlone }
         guard certificate != nil || authorities != nil || skipVerification else { return nil }

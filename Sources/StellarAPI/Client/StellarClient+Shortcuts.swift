@@ -13,17 +13,17 @@ extension StellarClient.Access {
     /// Lists the certificates that the cluster has issued.
     public func credentials() async throws -> [AccessCredential] { try await credentials(.init()).credentials }
 
-    /// Approves a host that is waiting to join. The host's daemon prints the code in its log.
+    /// Admits a node that is waiting to join. The joining daemon prints `code` in its log.
     public func admit(_ name: String, code: String) async throws {
         try await admit(.with { ($0.name, $0.code) = (name, code) })
     }
 
-    /// Opens the join window for this long. Zero closes it.
+    /// Opens the join window for the given duration. A zero duration closes it.
     public func changeWindow(length: Duration) async throws {
         try await changeWindow(.with { $0.length = Google_Protobuf_Duration(clamping: length) })
     }
 
-    /// Creates a token that admits hosts or, with `login`, grants a login.
+    /// Creates a token that admits nodes or, if `login` is set, grants a login.
     public func createToken(
         lifetime: Duration?,
         uses: Int,
@@ -45,12 +45,12 @@ extension StellarClient.Access {
     /// Bans a node, and gives the other nodes new gossip keys.
     public func removeNode(_ name: String) async throws { try await removeNode(.with { $0.name = name }) }
 
-    /// Revokes the certificates of a user or a program.
+    /// Revokes the client certificates that were issued under the given name.
     public func revoke(_ name: String) async throws { try await revoke(.with { $0.name = name }) }
 }
 
 extension StellarClient.Application {
-    /// Receives each step of a command.
+    /// A callback that receives each progress update of a command.
     public typealias Progress = (ApplicationCreateProgress) async throws -> Void
 
     /// Creates or updates an app, and reports progress.
@@ -195,7 +195,9 @@ extension StellarClient.Datastore {
 }
 
 extension StellarClient.Events {
-    /// Receives new messages until the task is cancelled. In `subject`, `*` matches one word and a final `>` the rest.
+    /// Passes each new event to `body` until the task is cancelled.
+    ///
+    /// In `subject`, `*` matches one word, and a trailing `>` matches all remaining words.
     public func subscribe(to subject: String, _ body: (EventsMessage) async throws -> Void) async throws {
         try await subscribe(.with { $0.subject = subject }, body)
     }

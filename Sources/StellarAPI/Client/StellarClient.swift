@@ -2,24 +2,27 @@ public import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
 
-/// A typed client of a daemon's API, with one method for each RPC.
+/// A client for the Stellar API, with one method for each RPC.
 ///
-/// Any node serves the API of the whole cluster (`cluster`, `application`, `nameserver`) and of itself (`node`,
-/// `health`). Every method throws `RPCError` with the daemon's code and message. If the daemon cannot be reached, the
-/// code is `RPCCode.unavailable`.
+/// Create one with ``connected(to:configuration:options:eventLoopGroup:logger:_:)``. You can connect to any node.
+/// Services such as `cluster`, `application` and `nameserver` cover the whole cluster, while `node` and `health` cover
+/// only the connected node.
+///
+/// A failed call throws `RPCError` with the daemon's status code and message. If the daemon is unreachable, the code is
+/// `RPCCode.unavailable`.
 public struct StellarClient: Sendable {
-    /// The connection. Its owner must close it.
+    /// The underlying connection. The code that created it is responsible for closing it.
     public let rpc: RPCClient
-    /// The options of every call.
+    /// The options that are applied to every call.
     public var options: RPCCallOptions
 
-    /// Creates a client that uses a connection.
+    /// Creates a client for an existing connection. The client does not close the connection.
     public init(_ rpc: RPCClient, options: RPCCallOptions = .init()) {
         self.rpc = rpc
         self.options = options
     }
 
-    /// The versions of the daemon and of its containerd.
+    /// Returns the versions of the daemon and of containerd on the connected node.
     public func version() async throws -> VersionVersionResponse {
         try await call(StellarMethods.Version.version, Google_Protobuf_Empty())
     }
@@ -36,7 +39,7 @@ public struct StellarClient: Sendable {
         _ = try await rpc.unary(method, request, returning: Google_Protobuf_Empty.self, options: options)
     }
 
-    /// Makes a call that streams in both directions, until `body` returns.
+    /// Makes a bidirectional streaming call that lasts until `body` returns.
     func withCall<Request: Message, Response: Message, Result: Sendable>(
         _ method: RPCMethod,
         _ body: (RPCTypedCall<Request, Response>) async throws -> Result

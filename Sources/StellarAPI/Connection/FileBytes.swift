@@ -1,6 +1,6 @@
 import StellarPlatform
 
-/// Whole files and streams of a program that people start.
+/// Blocking file and stream I/O for command-line tools.
 package enum FileBytes {
     package struct ReadError: Error, CustomStringConvertible {
         package let description: String
@@ -12,7 +12,7 @@ package enum FileBytes {
 
     /// Reads a file.
     ///
-    /// - Throws: `ReadError` with the kernel's words, or when there are more than `limit` bytes.
+    /// - Throws: `ReadError` with the system's error message, or if the file is larger than `limit` bytes.
     package static func read(_ path: String, limit: Int) throws(ReadError) -> [UInt8] {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw ReadError(description: String(cString: strerror(errno))) }
@@ -36,10 +36,10 @@ package enum FileBytes {
         }
     }
 
-    /// Writes all bytes. A reader that went away (`sctl … | head`) is no error.
+    /// Writes all of the bytes. A closed pipe, as in `sctl … | head`, is not an error.
     ///
-    /// - Returns: whether there is still a reader.
-    /// - Throws: `WriteError` with the kernel's words: a full disk must not look like a short result.
+    /// - Returns: `false` if the reader has closed the pipe.
+    /// - Throws: `WriteError` for any other failure, so that a full disk does not silently truncate the output.
     package static func write(_ bytes: [UInt8], to descriptor: Int32) throws(WriteError) -> Bool {
         var written = 0
         while written < bytes.count {
@@ -56,8 +56,10 @@ package enum FileBytes {
         return true
     }
 
-    /// Opens those of stdin, stdout and stderr that the caller closed (`sctl … >&-`), so that no connection gets their
-    /// number and is written results into. For reading alone: writing to them fails as it would have.
+    /// Opens /dev/null on any standard descriptor that the parent closed, as in `sctl … >&-`.
+    ///
+    /// Otherwise, a socket could get that descriptor and receive the command's output. /dev/null is opened read-only,
+    /// so writes still fail.
     package static func openStandardDescriptors() {
         for descriptor in STDIN_FILENO...STDERR_FILENO where fcntl(descriptor, F_GETFD) < 0 {
             _ = open("/dev/null", O_RDONLY)

@@ -1,12 +1,13 @@
 package import StellarRPC
 
-/// What `sctl login` takes: a PEM file with a certificate, its key and the cluster's authority. Lines before them have the
-/// cluster's id and the addresses of its nodes, which programs that read PEM skip (RFC 7468, section 2).
+/// The file that `sctl login` reads: a client certificate, its key and the cluster's CA certificate, in PEM format.
+///
+/// The cluster's ID and node addresses come first, as explanatory text that PEM parsers skip (RFC 7468, section 2).
 package struct LoginFile: Sendable, Equatable {
     package var cluster: String
     package var addresses: [RPCAddress]
 
-    /// Three certificates, a key, and a line for each of some hundred nodes.
+    /// The maximum file size. It is enough for three certificates, a key, and the addresses of several hundred nodes.
     package static let maximumBytes = 64 << 10
 
     private static let (clusterMark, addressMark) = ("stellar cluster: ", "address: ")
@@ -20,9 +21,9 @@ package struct LoginFile: Sendable, Equatable {
         return (header.map { $0 + "\n" } + blocks).joined()
     }
 
-    /// - Returns: nil for any other text.
+    /// Parses a login file. Returns `nil` if `text` is not one.
     package init?(_ text: String) {
-        // In bytes: each call of sctl reads this, and characters are slow.
+        // This runs on every sctl command, so parse bytes, which is faster than parsing characters.
         let lines = Array(text.utf8).split(separator: UInt8(ascii: "\n"))
         func values(_ mark: String) -> [String] {
             lines.filter { $0.starts(with: mark.utf8) }.map {
@@ -37,7 +38,7 @@ package struct LoginFile: Sendable, Equatable {
         guard !addresses.isEmpty else { return nil }
     }
 
-    /// For connections to any node of the cluster.
+    /// Returns a TLS configuration that uses the login file and accepts any node of the cluster.
     static func tls(_ cluster: String, path: String) -> RPCTLSConfiguration.Client {
         RPCTLSConfiguration.Client(
             trustRoots: .file(path),

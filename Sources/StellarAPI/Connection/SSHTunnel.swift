@@ -1,16 +1,16 @@
 import StellarPlatform
 import Synchronization
 
-/// A host that ssh reaches: `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`.
+/// An SSH address in the form `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`.
 package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
     /// `USER@HOST`, or the name of a host in ssh's configuration.
     package var destination: String
     package var port: String?
-    /// The daemon's socket there.
+    /// The path of the daemon's socket on the remote host.
     package var socket = StellarEndpoint.defaultSocket
     package private(set) var description: String
 
-    /// - Returns: nil for any other text, and for what ssh would take for an option.
+    /// Parses an SSH address. Returns `nil` if it is malformed, or if ssh would mistake the destination for an option.
     package init?(_ text: String) {
         guard text.hasPrefix("ssh://") else { return nil }
         description = text
@@ -30,7 +30,7 @@ package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// The arguments of ssh, up to the remote command.
+    /// The arguments for ssh that precede the remote command.
     package var arguments: [String] {
         var words = ["-T", "-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=5"]
         if let port { words += ["-p", port] }
@@ -52,10 +52,10 @@ package struct SSHHost: Sendable, Equatable, CustomStringConvertible {
     }
 }
 
-/// Forwards the socket of a daemon on another host through `ssh`, which uses its own keys and configuration, and may ask for a
+/// Forwards a remote daemon's socket through `ssh`, which uses the user's keys and configuration and may prompt for a
 /// password.
 ///
-/// ssh ends with this process, also if that is killed: its standard input closes, and so the remote `cat` ends.
+/// ssh exits with this process, even if the process is killed: its standard input closes, which ends the remote `cat`.
 package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only polled, until its one owner closes it.
     /// The open tunnels by host; nil if each connection has its own.
     private static let shared = Mutex<[String: SSHTunnel]?>(nil)
@@ -80,7 +80,7 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         (self.host, self.folder, self.input) = (host, folder, input)
     }
 
-    /// - Throws: ``StellarEndpointError`` where ssh ends; it has said why.
+    /// - Throws: ``StellarEndpointError`` if ssh exits. ssh prints the reason to standard error.
     static func open(_ host: SSHHost) async throws -> SSHTunnel {
         if let tunnel = existing(to: host) { return tunnel }
         let folder = try SSHHost.makeControlDirectory()
@@ -88,13 +88,13 @@ package final class SSHTunnel: @unchecked Sendable {  // why: the FILE is only p
         // The remote command prints "ready" when the tunnel is open.
         words += ["-L", "\(folder)/socket:\(host.socket)"] + host.arguments + ["echo ready; exec cat"]
         let command = words.map(\.shellQuoted).joined(separator: " ")
-        // What ssh prints goes to a file, as standard output is for results. The shell tidies up, also where sctl is killed.
+        // Redirect ssh's output, because stdout is reserved for results. The shell cleans up even if sctl is killed.
         let script = "trap : INT TERM HUP; \(command) > '\(folder)/ready'; rm -rf '\(folder)'"
         guard let input = popen(script, "w") else {
             rmdir(folder)
             throw StellarEndpointError(.invalid, "cannot start ssh: \(String(cString: strerror(errno)))")
         }
-        // Another program that starts meanwhile would keep ssh open.
+        // If another child process inherited the pipe, it would keep ssh running.
         _ = fcntl(fileno(input), F_SETFD, FD_CLOEXEC)
         let tunnel = SSHTunnel(to: host, folder: folder, input: input)
         do {

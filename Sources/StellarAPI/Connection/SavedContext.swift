@@ -1,7 +1,8 @@
 import StellarPlatform
 
-/// A cluster that this machine knows: a file in `~/.config/stellar/contexts`, which is a login or names an address. The link
-/// `~/.config/stellar/login` leads to the one in use.
+/// A saved connection to a cluster: a file in `~/.config/stellar/contexts` that holds a login or an address.
+///
+/// The symlink `~/.config/stellar/login` points to the current context.
 package struct SavedContext: Sendable {
     package enum Content: Sendable, Equatable {
         case login(LoginFile)
@@ -19,7 +20,7 @@ package struct SavedContext: Sendable {
     /// The SSH address of each node that was installed from this machine, by node name.
     package var nodes: [String: SSHHost] = [:]
 
-    /// For people: where it leads.
+    /// The context's address, for display.
     package var target: String {
         switch content {
         case .login(let login): "\(login.addresses[0])"
@@ -50,7 +51,7 @@ package struct SavedContext: Sendable {
 
     // MARK: Files
 
-    /// nil without a home directory.
+    /// The configuration directory, or `nil` if neither `XDG_CONFIG_HOME` nor `HOME` is set.
     private static var folder: String? {
         let home = environmentVariable("HOME").map { "\($0)/.config" }
         return (environmentVariable("XDG_CONFIG_HOME") ?? home).map { "\($0)/stellar" }
@@ -70,7 +71,7 @@ package struct SavedContext: Sendable {
         return context
     }
 
-    /// The one in use; nil without any.
+    /// Returns the current context, or `nil` if there is none.
     package static func current() -> SavedContext? {
         currentName.flatMap { try? named($0) }
     }
@@ -100,26 +101,26 @@ package struct SavedContext: Sendable {
         return names.filter { !$0.hasPrefix(".") }.sorted().compactMap { read("\(folder)/contexts/\($0)", name: $0) }
     }
 
-    /// - Throws: ``StellarEndpointError`` if a context cannot have this name.
+    /// - Throws: ``StellarEndpointError`` if `name` is not a valid context name.
     package static func check(_ name: String) throws(StellarEndpointError) {
         guard !name.isEmpty, !name.hasPrefix("."), !name.contains("/"), name.utf8.count < 100 else {
             throw StellarEndpointError(.invalid, "invalid context name \"\(name)\": use letters, digits and hyphens")
         }
     }
 
-    /// Keeps a login or an address under a name, and uses it from now on.
+    /// Saves a login or an address under `name`, and makes it the current context.
     package static func save(_ name: String, _ bytes: [UInt8]) throws(StellarEndpointError) {
         try check(name)
-        guard let folder else { throw StellarEndpointError(.invalid, "set HOME, where contexts are kept") }
+        guard let folder else { throw StellarEndpointError(.invalid, "cannot save the context: HOME is not set") }
         prepare(folder)
         try write(bytes, name, in: "\(folder)/contexts")
         try use(name)
     }
 
-    /// Writes a file that is needed to make a context, and returns its path.
+    /// Writes a temporary file that is needed while creating a context, and returns its path.
     package static func temporaryFile(_ bytes: [UInt8], for name: String) throws(StellarEndpointError) -> String {
         try check(name)
-        guard let folder else { throw StellarEndpointError(.invalid, "set HOME, where contexts are kept") }
+        guard let folder else { throw StellarEndpointError(.invalid, "cannot save the context: HOME is not set") }
         prepare(folder)
         try write(bytes, ".\(name).pem", in: folder)
         return "\(folder)/.\(name).pem"
@@ -136,7 +137,7 @@ package struct SavedContext: Sendable {
     }
 
     private static func write(_ bytes: [UInt8], _ name: String, in folder: String) throws(StellarEndpointError) {
-        // No context has a name that begins so.
+        // Context names cannot start with a dot, so the temporary file cannot collide with one.
         let (path, new) = ("\(folder)/\(name)", "\(folder)/.new")
         unlink(new)
         let descriptor = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
@@ -165,7 +166,7 @@ package struct SavedContext: Sendable {
         }
     }
 
-    /// Forgets a context. Nothing is in use then, if it was this one.
+    /// Deletes the context. If it was the current context, none is current afterwards.
     package func remove() throws(StellarEndpointError) {
         let isCurrent = Self.currentName == name || Self.currentName == nil
         guard unlink(path) == 0 else {

@@ -4,20 +4,23 @@ public import NIOPosix
 public import StellarRPC
 
 extension StellarClient {
-    /// Connects to a cluster for as long as `body` runs.
+    /// Connects to a cluster, runs `body` with a client, and then closes the connection.
     ///
     ///     let apps = try await StellarClient.connected(to: .standard()) { try await $0.application.list() }
     ///
-    /// Of a cluster with several known nodes, it uses the first that it reaches. It starts `ssh` where the endpoint needs that.
+    /// If the endpoint lists several nodes, the first reachable one is used. For an `ssh://` endpoint, this method
+    /// starts `ssh` to open a tunnel. `body` runs at most once, and is not retried on another node.
     ///
     /// - Parameters:
-    ///   - endpoint: the cluster.
-    ///   - configuration: its `tls` is replaced by that of the endpoint.
-    ///   - options: of every call.
-    ///   - eventLoopGroup: runs the connection.
-    ///   - logger: gets what the connection does.
-    ///   - body: uses the client.
-    /// - Throws: ``StellarEndpointError``, `RPCError`, and what `body` throws.
+    ///   - endpoint: The cluster to connect to.
+    ///   - configuration: The connection settings. Its `tls` property is replaced with the endpoint's TLS settings.
+    ///   - options: The options that are applied to every call.
+    ///   - eventLoopGroup: The event loop group that runs the connection.
+    ///   - logger: The logger for connection events. By default, nothing is logged.
+    ///   - body: A closure that uses the client. Do not use the client after the closure returns.
+    /// - Returns: The value that `body` returns.
+    /// - Throws: ``StellarEndpointError`` if the SSH tunnel fails, `RPCError` if a call fails, or any error that `body`
+    ///   throws.
     public static func connected<Result>(
         to endpoint: StellarEndpoint,
         configuration: RPCClientConfiguration = .init(),
@@ -26,7 +29,7 @@ extension StellarClient {
         logger: Logger = Logger(label: "stellar.client", factory: { _ in SwiftLogNoOpLogHandler() }),
         _ body: (StellarClient) async throws -> Result
     ) async throws -> Result {
-        // nil: the node cannot be reached, and there are others.
+        // Returns nil if the node is unreachable and there are more nodes to try.
         func run(_ endpoint: StellarEndpoint, isLast: Bool) async throws -> Result? {
             var configuration = configuration
             configuration.tls = endpoint.tls
@@ -38,7 +41,7 @@ extension StellarClient {
             )
             let client = StellarClient(rpc, options: options)
             do {
-                // Not by a call of the body: it must not begin again at another node.
+                // Check reachability separately, because body must not run again on another node.
                 let isReachable = isLast ? true : try await client.isReachable(at: endpoint)
                 let result = isReachable ? try await body(client) : nil
                 await rpc.close()

@@ -1,43 +1,49 @@
 import StellarPlatform
 package import StellarRPC
 
-/// A cluster to call: the address of a daemon, or of several of one cluster, and how a client verifies them.
+/// The addresses and TLS settings for connecting to a cluster.
+///
+/// Use ``standard()`` to connect to the same cluster as `sctl`, ``context(_:)`` for a saved context, or
+/// ``init(_:tls:)`` for a specific daemon.
 public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
-    /// The address of a daemon that nobody configured, as its own host sees it.
+    /// The address of a local daemon with the default configuration.
     package static let defaultAddress = "127.0.0.1:9000"
     private static let defaultPort = 9000
-    /// Where a daemon with the default configuration listens for root, whatever its address is.
+    /// The default path of the daemon's Unix socket, which root can use regardless of the TCP address.
     package static let defaultSocket = "/run/stellar/stellar.sock"
 
-    /// The socket of this machine's daemon; nil if this user cannot open one.
+    /// The address of the local daemon's socket, or `nil` if it is missing or this user cannot access it.
     package static var socket: String? { access(defaultSocket, R_OK | W_OK) == 0 ? "unix://\(defaultSocket)" : nil }
 
     package let address: RPCAddress
-    /// More nodes of the same cluster, for when that one cannot be reached.
+    /// Other nodes of the same cluster, to try if ``address`` is unreachable.
     private(set) var others: [RPCAddress] = []
-    /// nil is plaintext.
+    /// The TLS configuration, or `nil` for plaintext.
     package let tls: RPCTLSConfiguration.Client?
 
-    /// The host that leads to it through ssh, with ``address`` there.
+    /// The SSH host to tunnel through, if any. ``address`` is then a socket on that host.
     package private(set) var ssh: SSHHost?
     /// Other nodes of the same cluster, for when ``ssh`` or its daemon is down.
     var otherHosts: [SSHHost] = []
 
+    /// The address of the first node to try, or its `ssh://` URL.
     public var description: String { ssh.map { "\($0)" } ?? "\(address)" }
 
-    /// Creates the endpoint of one daemon.
+    /// Creates an endpoint for a single daemon.
     ///
     /// - Parameters:
-    ///   - text: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`.
-    ///   - tls: files of certificates; none is plaintext.
-    /// - Throws: ``StellarEndpointError`` for another text, or if a file of `tls` is missing.
+    ///   - text: `HOST[:PORT]`, `unix:///PATH` or `ssh://[USER@]HOST[:PORT][/PATH/OF/SOCKET]`. The default port for
+    ///     `HOST` is 9000.
+    ///   - tls: The TLS settings. The default is plaintext.
+    /// - Throws: ``StellarEndpointError`` with the code `invalid` if the address is malformed, or if `tls` has only one
+    ///   of the client certificate and its key.
     public init(_ text: String, tls: ClientTLS = ClientTLS()) throws(StellarEndpointError) {
         ssh = SSHHost(text)
         let given = ssh.map { RPCAddress.unix(path: $0.socket) } ?? (text.hasPrefix("ssh:") ? nil : RPCAddress(text))
         guard let address = given ?? Self.withDefaultPort(text) else {
             throw StellarEndpointError(
                 .invalid,
-                "\(text): not an address; give HOST:PORT, unix:///PATH or ssh://USER@HOST"
+                "invalid address \"\(text)\": use HOST:PORT, unix:///PATH or ssh://USER@HOST"
             )
         }
         self.address = address
@@ -54,8 +60,17 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         }
     }
 
-    /// The cluster that `sctl` calls without options: that of `STELLAR_CONTEXT` or `STELLAR_ADDR`, of this machine's daemon, or the
-    /// context in use.
+    /// Returns the endpoint that `sctl` uses when it is given no options.
+    ///
+    /// The first of these that is available is used:
+    ///
+    /// 1. The context named in the `STELLAR_CONTEXT` environment variable.
+    /// 2. The address in the `STELLAR_ADDR` environment variable.
+    /// 3. The local daemon's socket, `/run/stellar/stellar.sock`, if this user can access it.
+    /// 4. The current context.
+    /// 5. `127.0.0.1:9000`.
+    ///
+    /// - Throws: ``StellarEndpointError`` if the named context does not exist, or the address is invalid.
     public static func standard() throws(StellarEndpointError) -> StellarEndpoint {
         if let name = environmentVariable("STELLAR_CONTEXT") { return try context(name) }
         if let address = environmentVariable("STELLAR_ADDR") ?? socket { return try known(address) }
@@ -63,7 +78,8 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         return try context.endpoint()
     }
 
-    /// An address; with the certificate of the context in use, if that is for it.
+    /// Returns the endpoint for an address, using the current context's client certificate if the address belongs to
+    /// its cluster.
     package static func known(
         _ address: String,
         tls: ClientTLS = ClientTLS()
@@ -75,9 +91,10 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         return endpoint.using(login, path: context.path)
     }
 
-    /// A cluster that this machine knows by a name (`sctl context list`).
+    /// Returns the endpoint of a saved context, as listed by `sctl context list`.
     ///
-    /// - Throws: ``StellarEndpointError``; its code is `notFound` if there is no such context.
+    /// - Throws: ``StellarEndpointError`` with the code `notFound` if there is no such context, or `invalid` if the
+    ///   name or the saved address is invalid.
     public static func context(_ name: String) throws(StellarEndpointError) -> StellarEndpoint {
         try SavedContext.named(name).endpoint()
     }
@@ -86,19 +103,19 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         (self.address, self.others, self.tls) = (address, others, tls)
     }
 
-    /// The same daemon, verified in another way.
+    /// Returns an endpoint for the same daemon with different TLS settings.
     package func with(_ tls: RPCTLSConfiguration.Client) -> StellarEndpoint {
         StellarEndpoint(address: address, others: [], tls: tls)
     }
 
-    /// The same daemon, through an open tunnel.
+    /// Returns an endpoint that reaches the same daemon through an open tunnel.
     func through(_ tunnel: SSHTunnel) -> StellarEndpoint {
         StellarEndpoint(address: .unix(path: tunnel.socket), others: [], tls: tls)
     }
 
-    /// Any node of the cluster of a login.
+    /// Returns an endpoint for all of the nodes in a login file.
     ///
-    /// - Parameter path: of the login's file.
+    /// - Parameter path: The path of the login file.
     static func of(_ login: LoginFile, path: String) -> StellarEndpoint {
         StellarEndpoint(
             address: login.addresses[0],
@@ -107,13 +124,13 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         )
     }
 
-    /// The same address with the certificate of the login, if that is for it.
+    /// Adds the login's client certificate if the endpoint has no TLS settings and its address is in the login file.
     private func using(_ login: LoginFile, path: String) -> StellarEndpoint {
         guard tls == nil, login.addresses.contains(address) else { return self }
         return StellarEndpoint(address: address, others: [], tls: LoginFile.tls(login.cluster, path: path))
     }
 
-    /// Whether the cluster is known by a login: its nodes are verified by name, not by address.
+    /// Whether the endpoint uses a login, so that nodes are verified by their identity instead of their address.
     package var isOfLogin: Bool { tls?.serverURI != nil }
 
     /// The next node to try; nil after the last.
@@ -121,25 +138,28 @@ public struct StellarEndpoint: Sendable, Equatable, CustomStringConvertible {
         others.first.map { StellarEndpoint(address: $0, others: Array(others.dropFirst()), tls: tls) }
     }
 
-    /// A host without a port.
+    /// Returns the address of `host` on the default port.
     private static func withDefaultPort(_ host: String) -> RPCAddress? {
         host.isEmpty || host.contains("/") ? nil : RPCAddress("\(host):\(defaultPort)")
     }
 }
 
-/// Why a cluster cannot be found or reached.
+/// An error in resolving or reaching a ``StellarEndpoint``.
 public struct StellarEndpointError: Error, Sendable, Hashable, CustomStringConvertible {
+    /// The category of an endpoint error.
     public enum Code: Sendable, Hashable {
-        /// An address or a file is not valid.
+        /// An address, a context name or the TLS settings are invalid, or a local operation such as writing a file
+        /// failed.
         case invalid
-        /// There is no context with this name.
+        /// The named context does not exist.
         case notFound
-        /// ssh does not reach the host, or no daemon responds there.
+        /// The host is unreachable over SSH, or no daemon responds on it.
         case unavailable
     }
 
+    /// The category of the error.
     public var code: Code
-    /// What is wrong, and the fix.
+    /// A message for users that describes the problem.
     public var description: String
 
     init(_ code: Code, _ description: String) { (self.code, self.description) = (code, description) }

@@ -1,10 +1,10 @@
 package import SwiftProtobuf
 
 extension Google_Protobuf_Duration {
-    /// The longest one, of about 10,000 years (google/protobuf/duration.proto).
+    /// The maximum number of seconds, about 10,000 years (google/protobuf/duration.proto).
     package static let maximumSeconds: Int64 = 315_576_000_000
 
-    /// Its value for any content: what is beyond protobuf's range becomes the end of the range.
+    /// The value as a `Duration`, with the seconds clamped to protobuf's range so that it never overflows.
     package var duration: Duration {
         .seconds(min(max(seconds, -Self.maximumSeconds), Self.maximumSeconds)) + .nanoseconds(Int64(nanos))
     }

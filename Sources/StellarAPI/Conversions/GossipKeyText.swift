@@ -1,20 +1,22 @@
 import StellarPlatform
 
-/// The text form of a gossip key: 16, 24 or 32 bytes (AES-128, -192 or -256) in base64 or hexadecimal.
+/// Parses and formats gossip encryption keys.
+///
+/// A key is 16, 24 or 32 bytes (AES-128, AES-192 or AES-256), written in base64 (RFC 4648) or hexadecimal.
 public enum GossipKeyText {
-    /// Why a text is not a key. The message never has the text, which may be a key with a typing error.
+    /// An error that describes an invalid key. It never includes the input, which may be a mistyped secret.
     public enum Problem: Error, Hashable, CustomStringConvertible {
         /// The text is neither base64 nor hexadecimal.
         case notAKey
-        /// The key has this number of bytes.
+        /// The key has an unsupported size. The associated value is its size in bytes.
         case wrongSize(Int)
 
-        /// The message: what is wrong, and how to create a key.
+        /// A message that describes the problem and how to generate a key.
         public var description: String {
             switch self {
-            case .notAKey: "this is neither base64 nor hexadecimal; make a key with: openssl rand -base64 32"
+            case .notAKey: "the key is neither base64 nor hexadecimal; create one with: openssl rand -base64 32"
             case .wrongSize(let count):
-                "this has \(count) bytes, and a key has 16, 24 or 32; make one with: openssl rand -base64 32"
+                "the key has \(count) bytes, but must have 16, 24 or 32; create one with: openssl rand -base64 32"
             }
         }
     }
@@ -22,12 +24,12 @@ public enum GossipKeyText {
     /// The sizes of AES keys, in bytes (FIPS 197 section 5).
     public static let sizes = [16, 24, 32]
 
-    /// Reads a key. It ignores white space around the key.
+    /// Parses a key, ignoring leading and trailing white space.
     ///
-    /// 32 hexadecimal digits are a key of 16 bytes, although they are base64 of 24 bytes, too: one in 10^15 keys of 24
-    /// bytes has only such characters.
+    /// Input that is valid in both encodings is read as hexadecimal. For example, 32 hexadecimal digits are a 16-byte
+    /// key. Only about one in 10^15 random 24-byte keys has a base64 form that is ambiguous in this way.
     ///
-    /// - Throws: ``Problem`` if the text is not a key.
+    /// - Throws: ``Problem`` if the encoding or the size is invalid.
     public static func read(_ text: String) throws(Problem) -> [UInt8] {
         let digits = trimmed(text)
         guard !digits.isEmpty else { throw .notAKey }
@@ -38,7 +40,7 @@ public enum GossipKeyText {
         return bytes
     }
 
-    /// The key in base64.
+    /// Returns the key encoded in base64.
     public static func base64(_ key: [UInt8]) -> String { Data(key).base64EncodedString() }
 
     private static func trimmed(_ text: String) -> ArraySlice<UInt8> {

@@ -2,7 +2,7 @@ import CZlib
 package import StellarPlatform
 
 extension ImagesPushRequest {
-    /// The most uncompressed bytes in one message.
+    /// The maximum uncompressed size of one chunk, in bytes.
     package static let maximumChunk = 256 << 10
 
     /// Creates the message for a part of a blob. The bytes are compressed if that saves at least a tenth.
@@ -12,7 +12,7 @@ extension ImagesPushRequest {
         let bytes = Array(chunk)
         var output = [UInt8](repeating: 0, count: bytes.count * 9 / 10)
         var length = uLongf(output.count)
-        // A sample shows at little cost that a layer is already compressed.
+        // Compress a small sample first, to detect cheaply that a layer is already compressed.
         var sampleLength = uLongf(min(output.count, 3900))
         compressed =
             compress2(&output, &sampleLength, bytes, uLong(min(bytes.count, 4096)), Z_BEST_SPEED) == Z_OK

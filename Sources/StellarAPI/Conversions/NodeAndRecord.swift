@@ -3,7 +3,7 @@ import StellarPlatform
 import SwiftProtobuf
 
 extension ClusterNode {
-    /// Creates a message with the id, address and labels of a node.
+    /// Creates a protobuf message from a node's ID, address and labels.
     public init(_ node: Node) {
         self.init()
         id = node.id
@@ -13,14 +13,14 @@ extension ClusterNode {
 }
 
 extension Node {
-    /// Creates the node of a message.
+    /// Creates a node from a protobuf message. Its `capacity` is `nil`.
     public init(_ message: ClusterNode) {
         self.init(id: message.id, address: message.address, labels: Labels(message.labels))
     }
 }
 
 extension NameserverRecordType {
-    /// Creates the number of a type.
+    /// Creates the protobuf enum value for a record type.
     public init(_ kind: Record.Kind) {
         switch kind {
         case .a: self = .a
@@ -35,9 +35,9 @@ extension NameserverRecordType {
 }
 
 extension Record.Kind {
-    /// Creates the type of a number.
+    /// Creates a record type from its protobuf enum value.
     ///
-    /// - Throws: `RecordError` for UNKNOWN and for unknown numbers.
+    /// - Throws: `RecordError` if the value is `unknown` or unrecognized.
     public init(_ type: NameserverRecordType) throws(RecordError) {
         switch type {
         case .a: self = .a
@@ -49,13 +49,17 @@ extension Record.Kind {
         case .caa: self = .caa
         case .unknown: throw RecordError("the record has no type; set A, AAAA, CNAME, MX, TXT, SRV or CAA")
         case .UNRECOGNIZED(let number):
-            throw RecordError("\(number) is not a record type (A 1, CNAME 2, MX 3, TXT 4, SRV 5, AAAA 6, CAA 7)")
+            throw RecordError(
+                "invalid record type \(number): use 1 (A), 2 (CNAME), 3 (MX), 4 (TXT), 5 (SRV), 6 (AAAA) or 7 (CAA)"
+            )
         }
     }
 }
 
 extension NameserverRecord {
-    /// Creates the message of a record. SRV options are an Any with Go's JSON.
+    /// Creates a protobuf message from a record.
+    ///
+    /// SRV options are written twice: in `srv`, and as JSON in `options` for clients of the original Stellar.
     public init(_ record: Record) {
         self.init()
         type = NameserverRecordType(record.type)
@@ -71,7 +75,7 @@ extension NameserverRecord {
         }
     }
 
-    /// The record without the options in the form of the original.
+    /// A copy of the record without the legacy `options` field. The `srv` field is kept.
     public var typed: NameserverRecord {
         var record = self
         record.clearOptions()
@@ -80,10 +84,11 @@ extension NameserverRecord {
 }
 
 extension Record {
-    /// Creates the record of a message without checking name and value; `Record.validate()` checks them. It drops the
-    /// options of records other than SRV, which have no meaning.
+    /// Creates a record from a protobuf message.
     ///
-    /// - Throws: `RecordError` for a wrong type or wrong options. The daemon responds with `invalidArgument`.
+    /// The name and the value are not checked; call `validate()` for that. Options are ignored unless the type is SRV.
+    ///
+    /// - Throws: `RecordError` if the type or the SRV options are invalid.
     public init(_ message: NameserverRecord) throws(RecordError) {
         let kind = try Kind(message.type)
         self.init(type: kind, name: message.name, value: message.value, timeToLive: message.ttl)
@@ -120,12 +125,12 @@ extension Record.SRVOptions {
         )
     }
 
-    /// The type URL of the original's Go type.
+    /// The type URL that the original Stellar uses for SRV options.
     public static let typeURL = "stellar.io/services/nameserver/types.SRVOptions"
-    /// The most bytes of the options.
+    /// The maximum size of the JSON-encoded options, in bytes.
     private static let maximumSize = 4096
 
-    /// The options as the JSON of the original's Go:
+    /// The options as UTF-8 JSON in the original Stellar's format, such as
     /// `{"Service":"web","Protocol":"http","Priority":0,"Weight":0,"Port":80}`.
     public var goJSON: [UInt8] {
         var members = ObjectBuilder()
@@ -137,9 +142,11 @@ extension Record.SRVOptions {
         return Array(members.node.text(indented: false).utf8)
     }
 
-    /// Decodes that JSON as Go does: names match in any case, missing members are zero, unknown members are ignored.
+    /// Decodes options in the format of ``goJSON``.
     ///
-    /// - Throws: `RecordError` for JSON that Go cannot decode either.
+    /// As in Go's `encoding/json`, names are case-insensitive, missing fields are zero, and unknown fields are ignored.
+    ///
+    /// - Throws: `RecordError` if `bytes` is not a JSON object of at most 4096 bytes, or a field has an invalid value.
     public init(goJSON bytes: [UInt8]) throws(RecordError) {
         guard let node = try? JSONReader.read(bytes, maximumSize: Self.maximumSize),
             case .object(let members) = node.value

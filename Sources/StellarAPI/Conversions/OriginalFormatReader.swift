@@ -25,9 +25,7 @@ struct OriginalFormatReader {
     /// Errors that have no counterpart in an app file.
     private var errors: [AppFileError] = []
 
-    /// The value of `decode`.
-    ///
-    /// - Throws: the errors of `decode` and ``errors``.
+    /// Runs `decode`, and throws its errors together with ``errors`` if there are any.
     private func finish<Value>(_ decode: () throws(AppFileErrors) -> Value) throws(AppFileErrors) -> Value {
         do {
             let value = try decode()
@@ -98,11 +96,11 @@ struct OriginalFormatReader {
         return members.node
     }
 
-    /// The HTTP configuration. It accepts both forms of the type URL; `RuntimeEndpoint` has the bare one.
+    /// Converts an endpoint's HTTP configuration. The type URL may have a prefix or not.
     private mutating func config(_ any: Google_Protobuf_Any, _ path: String) -> JSONNode? {
         let name = any.typeURL.split(separator: "/").last.map(String.init) ?? ""
         guard name == RadiantServer.bareTypeURL else {
-            let message = "is a \"\(any.typeURL.prefix(80))\", not a \"\(RadiantServer.bareTypeURL)\""
+            let message = "invalid type \"\(any.typeURL.prefix(80))\": use \"\(RadiantServer.bareTypeURL)\""
             errors.append(AppFileError(path: path, message: message))
             return nil
         }
@@ -113,8 +111,8 @@ struct OriginalFormatReader {
         var members = ObjectBuilder()
         let refused = [
             ("upstreams", !server.upstreams.isEmpty, "the upstreams are the replicas of the service"),
-            ("health_check", server.hasHealthCheck, "nodes check their own replicas, by the service's health_check"),
-            // The proxy always does what these two of the original ask for.
+            ("health_check", server.hasHealthCheck, "replicas are checked by the service's health_check"),
+            // The proxy always behaves as the original Stellar's transparent and websocket presets did.
             (
                 "preset", !["", "transparent", "websocket"].contains(server.preset),
                 "the presets are transparent and websocket"
@@ -145,7 +143,7 @@ struct OriginalFormatReader {
 }
 
 extension ObjectBuilder {
-    /// Adds a text, unless it is empty.
+    /// Adds a string, unless it is empty.
     fileprivate mutating func add(_ name: String, text: String) {
         if !text.isEmpty { add(name, .string(text)) }
     }

@@ -5,7 +5,7 @@ import SwiftProtobuf
 // Writes the protobuf fields that the original Stellar's clients read. This format gets no new settings.
 
 extension ApplicationCreateRequest {
-    /// Creates a request for the original's daemon. Settings that the original does not have are lost.
+    /// Creates a request for a daemon of the original Stellar. Settings that it does not support are dropped.
     package init(inOriginalFormat app: App) {
         self.init()
         name = app.name
@@ -50,7 +50,9 @@ extension RuntimeMount {
 }
 
 extension RuntimeEndpoint {
-    /// Creates the message of an endpoint. Its HTTP configuration is an Any with a bare type URL.
+    /// Creates a protobuf message from an endpoint, in the original Stellar's format.
+    ///
+    /// HTTP settings are packed into `endpointConfig` as a `RadiantServer`. Settings that the format lacks are dropped.
     public init(_ endpoint: Endpoint) {
         self.init()
         service = endpoint.service
@@ -68,7 +70,7 @@ extension RuntimeEndpoint {
 }
 
 extension RadiantServer {
-    /// The type URL without a prefix, as in clients of the original.
+    /// The message's type URL without the `type.googleapis.com/` prefix, as used by clients of the original Stellar.
     public static let bareTypeURL = "io.stellarproject.radiant.api.v1.Server"
 
     init(_ http: Endpoint.HTTP) {
@@ -96,7 +98,7 @@ extension RadiantPolicy {
         }
     }
 
-    /// The word of the app file, also for policies that it refuses.
+    /// The policy's name in an app file. Unsupported policies also get a name, so that validation can report them.
     var word: String {
         switch self {
         case .first: "first"
@@ -107,7 +109,7 @@ extension RadiantPolicy {
 }
 
 extension Google_Protobuf_Any {
-    /// An Any of a message, with a type URL without `type.googleapis.com/`.
+    /// Packs a message into an `Any` whose type URL has no `type.googleapis.com/` prefix.
     static func bare(_ typeURL: String, _ message: some Message) -> Google_Protobuf_Any {
         var any = Google_Protobuf_Any()
         any.typeURL = typeURL
@@ -117,7 +119,7 @@ extension Google_Protobuf_Any {
 }
 
 extension Message {
-    /// The encoded message, with maps in the order of their keys.
+    /// Serializes the message with its maps sorted by key.
     func deterministicBytes() -> [UInt8] {
         var options = BinaryEncodingOptions()
         options.useDeterministicOrdering = true

@@ -3,13 +3,16 @@ import StellarPlatform
 public import StellarRPC
 import SwiftProtobuf
 
-/// The details of an error, in the form that all gRPC libraries read: a `google.rpc.Status` in the metadata.
+/// Support for gRPC's rich error model, which sends a `google.rpc.Status` in the metadata.
 extension RPCError {
     private static let detailsKey = "grpc-status-details-bin"
-    /// Many clients take 8 KiB of headers. The message has all mistakes anyway.
+    /// Many clients accept only 8 KiB of headers, so the details are limited. The error message still lists every
+    /// error.
     private static let (maximumViolations, maximumBytes) = (10, 2048)
 
-    /// Creates the error of an invalid app. Its first mistakes are details, each with its field.
+    /// Creates an `invalidArgument` error from an app's validation errors.
+    ///
+    /// The message lists every error. The first ten, up to 2 KiB, are also attached as `google.rpc.BadRequest` details.
     public init(_ errors: AppFileErrors) {
         self.init(.invalidArgument, errors.description)
         var (request, room) = (GoogleRPCBadRequest(), Self.maximumBytes)
@@ -30,7 +33,9 @@ extension RPCError {
         if let bytes: [UInt8] = try? status.serializedBytes() { metadata.add(Self.detailsKey, binary: bytes) }
     }
 
-    /// The mistakes of an invalid app, by field; empty if the daemon named none.
+    /// The invalid fields that the daemon reported, each with its app file path and a description.
+    ///
+    /// The list has at most ten entries, and is empty if the error has no such details.
     public var fieldViolations: [(field: String, description: String)] {
         let statuses = metadata.binaries(Self.detailsKey).compactMap { try? GoogleRPCStatus(serializedBytes: $0) }
         return statuses.flatMap(\.details).flatMap { detail -> [(field: String, description: String)] in

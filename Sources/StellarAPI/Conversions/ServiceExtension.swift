@@ -1,23 +1,24 @@
 public import StellarCore
 import SwiftProtobuf
 
-/// The service as an extension of each of its containers in containerd, with the original's key and type URL.
+/// The containerd extension that stores a service's spec on each of its containers.
 ///
-/// containerd alone is then enough to list what runs.
+/// This makes it possible to list running services from containerd alone. The key and the type URL are the same as in
+/// the original Stellar.
 public enum ServiceExtension {
-    /// The key of the extension.
+    /// The key in a container's `extensions` map.
     public static let key = "stellar.io/extensions/Service"
     /// The type URL of the extension, without a prefix.
     public static let typeURL = "stellar.services.runtime.v1.Service"
 
-    /// The value of the extension: an encoded `RuntimeService`.
+    /// Encodes a service as the extension's value, a deterministically serialized `RuntimeService`.
     public static func encode(_ service: Service) -> [UInt8] {
         RuntimeService(service).deterministicBytes()
     }
 
-    /// The message of a value, without checking it.
+    /// Decodes the extension's value. The service is not validated.
     ///
-    /// - Throws: `SwiftProtobuf.BinaryDecodingError` if the value is not an encoded message.
+    /// - Throws: `SwiftProtobuf.BinaryDecodingError` if `bytes` is not a serialized `RuntimeService`.
     public static func decode(_ bytes: [UInt8]) throws -> RuntimeService {
         try RuntimeService(serializedBytes: bytes)
     }

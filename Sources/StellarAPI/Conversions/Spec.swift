@@ -3,12 +3,14 @@ public import StellarCore
 // The API carries apps and services as JSON in the format of the app file, in fields named `spec`.
 
 extension ApplicationCreateRequest {
-    /// The most bytes of a spec in a request. A valid app fits if it is written without white space.
+    /// The maximum size of `spec`: 2 MiB. Any valid app fits if it is encoded without white space.
     public static let maximumSpecSize = 2 * AppFile.maximumAppSize
-    /// The most JSON values of a spec in a request. Two bytes of JSON can take hundreds of bytes to decode and report.
+    /// The maximum number of JSON values in `spec`. This bounds the memory that is needed to decode and validate it.
     public static let maximumSpecValues = 50_000
 
-    /// Creates a request that deploys an app with exactly its numbers of replicas.
+    /// Creates a request to deploy an app.
+    ///
+    /// The request sets each service's replica count explicitly, which overrides any earlier scaling.
     public init(_ app: App) {
         self.init(AppSpec(app))
     }
@@ -19,7 +21,9 @@ extension ApplicationCreateRequest {
         spec = submitted.text
     }
 
-    /// The app in a daemon's response, which is not validated again. nil if the spec is missing or cannot be decoded.
+    /// The app in `spec`, or `nil` if the spec is missing or cannot be decoded.
+    ///
+    /// The app is not validated, so use this only on a daemon's responses.
     public var decodedSpec: App? {
         try? AppFile.decodeStored(AppFile.document(Array(spec.utf8)))
     }
@@ -54,13 +58,16 @@ extension App {
 }
 
 extension RuntimeService {
-    /// Creates the message of a service, with its spec and with the fields that the original's clients read.
+    /// Creates a protobuf message from a service. It sets both `spec` and the fields that the original Stellar's
+    /// clients read.
     public init(_ service: Service) {
         self.init(inOriginalFormat: service)
         spec = AppFile.node(of: service).text(indented: false)
     }
 
-    /// The service in a daemon's response, which is not validated again. nil if the spec is missing or cannot be decoded.
+    /// The service in `spec`, or `nil` if the spec is missing or cannot be decoded.
+    ///
+    /// The service is not validated, so use this only on a daemon's responses.
     public var decodedSpec: Service? {
         try? AppFile.decodeStoredService(AppFile.document(Array(spec.utf8)))
     }

@@ -1,34 +1,33 @@
 package import StellarCore
 
-// The states that the API sends as strings, for the daemon that sends them and for clients that compare them. A later daemon may
-// send others, which clients show as they are.
+// The states that the API sends as strings. A newer daemon may send other values, which clients display unchanged.
 
-/// What a replica does.
+/// The lifecycle state of a replica.
 package enum ReplicaState: String, Sendable {
     case waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting, removed
 }
 
-/// What a pull does with an image, or with one of its layers.
+/// The progress of pulling an image or one of its layers.
 package enum PullState: String, Sendable {
     case resolving, resolved, waiting, downloading, exists, downloaded, unpacking, done
 }
 
-/// A node, as the others see it.
+/// The status of a node, as seen by the other nodes.
 package enum NodeStatus: String, Sendable {
     case alive, suspect, dead, left, unreachable, unknown
 }
 
-/// Whether a node has a write.
+/// Whether a write has been replicated to a node.
 package enum ConvergenceState: String, Sendable {
     case reached, behind, dead, unreachable
 }
 
-/// A node's claim of a subnet.
+/// The state of a node's claim on a subnet.
 package enum ClaimState: String, Sendable {
     case held, confirming, disputed
 }
 
-/// The proxy of a node.
+/// The state of a node's proxy.
 package enum ProxyState: String, Sendable {
     case running, unused, failed
 }
@@ -51,7 +50,8 @@ extension RuntimeReplicaStatus {
     package var replicaState: ReplicaState? { ReplicaState(rawValue: state) }
     package var replicaHealth: Health? { Health(rawValue: health) }
 
-    /// Its node does not respond, so what it does is not known. An original daemon sends no status of nodes.
+    /// Whether the replica's node is not responding, so that its state is unknown. The original Stellar sends no node
+    /// status.
     package var isNodeUnavailable: Bool {
         switch NodeStatus(rawValue: nodeStatus) {
         case .alive?, .suspect?: false
@@ -62,7 +62,8 @@ extension RuntimeReplicaStatus {
 }
 
 extension ClusterNode {
-    /// An original daemon lists only nodes that are alive, without a status.
+    /// The node's status. The original Stellar lists only live nodes and sends no status, so an empty status means
+    /// alive.
     package var nodeStatus: NodeStatus? { status.isEmpty ? .alive : NodeStatus(rawValue: status) }
 }
 
@@ -75,7 +76,7 @@ extension NetworkClaim {
 }
 
 extension ProxyUpstream {
-    /// The status of one that responds. That of another is its last failure.
+    /// The status of a working upstream. For a failing one, the status is its last error.
     package static let up = "up"
 
     package var isUp: Bool { status == Self.up }

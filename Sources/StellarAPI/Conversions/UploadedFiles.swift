@@ -8,7 +8,7 @@ extension FileTree {
 }
 
 extension ApplicationCreateRequest {
-    /// The most bytes of a request with its spec and its files.
+    /// The maximum size of a request in bytes, including its spec and files.
     package static let maximumSize = maximumSpecSize + FileTree.maximumSizePerApp + (64 << 10)
 
     /// Validates the uploaded files, and returns them by digest.

@@ -11,77 +11,77 @@ extension StellarClient {
     public struct Access: Sendable {
         let client: StellarClient
 
-        /// The certificate of the cluster's authority. Everyone may call it.
+        /// Returns the certificate of the cluster's CA.
         public func authority(_ request: Google_Protobuf_Empty = .init()) async throws -> AccessAuthorityResponse {
             try await client.call(StellarMethods.Access.authority, request)
         }
 
-        /// A host asks to become a node, and waits until it is admitted. Everyone may call it.
+        /// Asks to join the cluster as a node, and waits until the host is admitted.
         public func join<Result: Sendable>(_ body: (RPCTypedCall<AccessJoinRequest, AccessJoinResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Access.join, body)
         }
 
-        /// Gives a login for a token with a role. Everyone may call it.
+        /// Exchanges a login token for a client certificate.
         public func login(_ request: AccessLoginRequest) async throws -> AccessGrantResponse {
             try await client.call(StellarMethods.Access.login, request)
         }
 
-        /// Which hosts the cluster admits without a person, and which wait.
+        /// Returns the admission window, the hosts that are waiting to join, and the tokens.
         public func status(_ request: Google_Protobuf_Empty = .init()) async throws -> AccessStatusResponse {
             try await client.call(StellarMethods.Access.status, request)
         }
 
-        /// Calls `Admit`.
+        /// Admits a waiting host.
         public func admit(_ request: AccessAdmitRequest) async throws {
             try await client.send(StellarMethods.Access.admit, request)
         }
 
-        /// Opens the admission window from now on; no duration closes it.
+        /// Opens the admission window for a duration, starting now. Without a duration, closes it.
         public func changeWindow(_ request: AccessChangeWindowRequest) async throws {
             try await client.send(StellarMethods.Access.changeWindow, request)
         }
 
-        /// A token admits hosts without a person.
+        /// Creates a token that admits hosts without approval, or that grants a login.
         public func createToken(_ request: AccessCreateTokenRequest) async throws -> AccessCreateTokenResponse {
             try await client.call(StellarMethods.Access.createToken, request)
         }
 
-        /// Calls `RevokeToken`.
+        /// Revokes a token.
         public func revokeToken(_ request: AccessRevokeTokenRequest) async throws {
             try await client.send(StellarMethods.Access.revokeToken, request)
         }
 
-        /// A certificate for a person or a program.
+        /// Issues a client certificate, or a bearer token for the HTTP API.
         public func grant(_ request: AccessGrantRequest) async throws -> AccessGrantResponse {
             try await client.call(StellarMethods.Access.grant, request)
         }
 
-        /// Calls `Credentials`.
+        /// Lists the credentials that the cluster has issued.
         public func credentials(_ request: Google_Protobuf_Empty = .init()) async throws -> AccessCredentialsResponse {
             try await client.call(StellarMethods.Access.credentials, request)
         }
 
-        /// All nodes refuse the certificates with this name from now on.
+        /// Revokes the credentials with this name on all nodes.
         public func revoke(_ request: AccessRevokeRequest) async throws {
             try await client.send(StellarMethods.Access.revoke, request)
         }
 
-        /// The same for a node; the others get new gossip keys.
+        /// Revokes a node's certificate, and rotates the gossip key on the other nodes.
         public func removeNode(_ request: AccessRemoveNodeRequest) async throws {
             try await client.send(StellarMethods.Access.removeNode, request)
         }
 
-        /// Gives all nodes a new gossip key in place of the old ones.
+        /// Rotates the gossip key on all nodes.
         public func changeGossipKey(_ request: Google_Protobuf_Empty = .init()) async throws {
             try await client.send(StellarMethods.Access.changeGossipKey, request)
         }
 
-        /// Gives the cluster a new authority: all certificates and tokens but those of its nodes end.
+        /// Rotates the cluster's CA. Nodes get new certificates; all other certificates and tokens become invalid.
         public func changeAuthority(_ request: Google_Protobuf_Empty = .init()) async throws {
             try await client.send(StellarMethods.Access.changeAuthority, request)
         }
 
-        /// Turns an open cluster into a secured one. All daemons start again.
+        /// Secures an open cluster. All daemons restart.
         public func secureCluster(_ request: Google_Protobuf_Empty = .init()) async throws {
             try await client.send(StellarMethods.Access.secureCluster, request)
         }
@@ -94,47 +94,47 @@ extension StellarClient {
     public struct Application: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: ApplicationInfoRequest = .init()) async throws -> ApplicationInfoResponse {
             try await client.call(StellarMethods.Application.info, request)
         }
 
-        /// Creates or updates an app. Returns when its replicas run.
+        /// Creates or updates an app. Returns when its replicas are running.
         public func create(_ request: ApplicationCreateRequest) async throws {
             try await client.send(StellarMethods.Application.create, request)
         }
 
-        /// Calls `Delete`.
+        /// Deletes an app, a service or a replica.
         public func delete(_ request: ApplicationDeleteRequest) async throws {
             try await client.send(StellarMethods.Application.delete, request)
         }
 
-        /// Calls `List`.
+        /// Lists the apps and their replicas.
         public func list(_ request: ApplicationListRequest = .init()) async throws -> ApplicationListResponse {
             try await client.call(StellarMethods.Application.list, request)
         }
 
-        /// Calls `Get`.
+        /// Returns an app with its definition.
         public func get(_ request: ApplicationGetRequest) async throws -> ApplicationGetResponse {
             try await client.call(StellarMethods.Application.get, request)
         }
 
-        /// Calls `Restart`.
+        /// Restarts an app, a service or a replica.
         public func restart(_ request: ApplicationRestartRequest) async throws {
             try await client.send(StellarMethods.Application.restart, request)
         }
 
-        /// Create, with progress.
+        /// Like Create, but streams progress.
         public func createStream(_ request: ApplicationCreateRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.createStream, request, body)
         }
 
-        /// Delete, with progress.
+        /// Like Delete, but streams progress.
         public func deleteStream(_ request: ApplicationDeleteRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.deleteStream, request, body)
         }
 
-        /// Restart, with progress.
+        /// Like Restart, but streams progress.
         public func restartStream(_ request: ApplicationRestartRequest, _ body: (ApplicationCreateProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Application.restartStream, request, body)
         }
@@ -192,82 +192,82 @@ extension StellarClient {
     public struct Cluster: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: ClusterInfoRequest = .init()) async throws -> ClusterInfoResponse {
             try await client.call(StellarMethods.Cluster.info, request)
         }
 
-        /// Calls `Containers`.
+        /// Lists the containers of all nodes.
         public func containers(_ request: ClusterContainersRequest) async throws -> ClusterContainersResponse {
             try await client.call(StellarMethods.Cluster.containers, request)
         }
 
-        /// Calls `Images`.
+        /// Lists the images of all nodes.
         public func images(_ request: ClusterImagesRequest = .init()) async throws -> ClusterImagesResponse {
             try await client.call(StellarMethods.Cluster.images, request)
         }
 
-        /// Calls `Nodes`.
+        /// Lists the nodes.
         public func nodes(_ request: ClusterNodesRequest = .init()) async throws -> ClusterNodesResponse {
             try await client.call(StellarMethods.Cluster.nodes, request)
         }
 
-        /// Calls `Health`.
+        /// Returns the health of each node, and the problems of the cluster.
         public func health(_ request: ClusterHealthRequest) async throws -> ClusterHealthResponse {
             try await client.call(StellarMethods.Cluster.health, request)
         }
 
-        /// The answering node leaves the cluster and stays out of it until it starts again.
+        /// Makes the called node leave the cluster until its daemon restarts.
         public func leave(_ request: Google_Protobuf_Empty = .init()) async throws {
             try await client.send(StellarMethods.Cluster.leave, request)
         }
 
-        /// All nodes forget one that is dead or has left.
+        /// Makes all nodes forget a node that is down or has left.
         public func forget(_ request: ClusterForgetRequest) async throws -> ClusterForgetResponse {
             try await client.call(StellarMethods.Cluster.forget, request)
         }
 
-        /// The gossip keys of all nodes. Keys never travel in an answer.
+        /// Lists the fingerprints of the gossip keys on all nodes. It never returns the keys themselves.
         public func keys(_ request: ClusterKeysRequest = .init()) async throws -> ClusterKeysResponse {
             try await client.call(StellarMethods.Cluster.keys, request)
         }
 
-        /// Calls `ChangeKeys`.
+        /// Adds, activates or removes a gossip key on all nodes.
         public func changeKeys(_ request: ClusterChangeKeysRequest) async throws -> ClusterChangeKeysResponse {
             try await client.call(StellarMethods.Cluster.changeKeys, request)
         }
 
-        /// The configured and remembered peers of the called node, with the outcome of its attempts to join them.
+        /// Lists the called node's configured and remembered peers, with the results of its attempts to join them.
         public func peers(_ request: ClusterPeersRequest = .init()) async throws -> ClusterPeersResponse {
             try await client.call(StellarMethods.Cluster.peers, request)
         }
 
-        /// Estimated round trips between all nodes.
+        /// Returns the estimated round-trip times between all nodes.
         public func roundTrips(_ request: ClusterRoundTripsRequest = .init()) async throws -> ClusterRoundTripsResponse {
             try await client.call(StellarMethods.Cluster.roundTrips, request)
         }
 
-        /// How far each node's copy of the replicated store is.
+        /// Returns the replication status of each node's store.
         public func status(_ request: ClusterStatusRequest = .init()) async throws -> ClusterStatusResponse {
             try await client.call(StellarMethods.Cluster.status, request)
         }
 
-        /// Waits until the live nodes have what the answering node has written until now.
+        /// Waits until all live nodes have received the called node's writes so far.
         public func converge(_ request: ClusterConvergeRequest) async throws -> ClusterConvergeResponse {
             try await client.call(StellarMethods.Cluster.converge, request)
         }
 
-        /// The writes that any node keeps aside, and what is to become of them.
+        /// Lists the quarantined writes on all nodes.
         public func quarantine(_ request: ClusterQuarantineRequest = .init()) async throws -> ClusterQuarantineResponse {
             try await client.call(StellarMethods.Cluster.quarantine, request)
         }
 
-        /// Calls `ChangeQuarantine`.
+        /// Accepts or drops quarantined writes.
         public func changeQuarantine(_ request: ClusterChangeQuarantineRequest) async throws -> ClusterChangeQuarantineResponse {
             try await client.call(StellarMethods.Cluster.changeQuarantine, request)
         }
 
-        /// Whether a node gets new replicas, and whether it is to have any.
+        /// Cordons, uncordons or drains a node, or reports the progress of a drain.
         public func schedule(_ request: ClusterScheduleRequest) async throws -> ClusterScheduleResponse {
             try await client.call(StellarMethods.Cluster.schedule, request)
         }
@@ -303,62 +303,62 @@ extension StellarClient {
     public struct Datastore: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: DatastoreInfoRequest = .init()) async throws -> DatastoreInfoResponse {
             try await client.call(StellarMethods.Datastore.info, request)
         }
 
-        /// Calls `AcquireLock`.
+        /// Always fails with UNIMPLEMENTED: the store has no locks.
         public func acquireLock(_ request: DatastoreAcquireLockRequest) async throws {
             try await client.send(StellarMethods.Datastore.acquireLock, request)
         }
 
-        /// Calls `ReleaseLock`.
+        /// Always fails with UNIMPLEMENTED: the store has no locks.
         public func releaseLock(_ request: DatastoreReleaseLockRequest = .init()) async throws {
             try await client.send(StellarMethods.Datastore.releaseLock, request)
         }
 
-        /// Calls `CreateBucket`.
+        /// Creates a bucket if it does not exist.
         public func createBucket(_ request: DatastoreCreateBucketRequest) async throws {
             try await client.send(StellarMethods.Datastore.createBucket, request)
         }
 
-        /// Calls `Set`.
+        /// Sets a key, and creates its bucket if necessary.
         public func set(_ request: DatastoreSetRequest) async throws {
             try await client.send(StellarMethods.Datastore.set, request)
         }
 
-        /// Calls `Get`.
+        /// Returns the value of a key.
         public func get(_ request: DatastoreGetRequest) async throws -> DatastoreGetResponse {
             try await client.call(StellarMethods.Datastore.get, request)
         }
 
-        /// Calls `Search`.
+        /// Lists the keys of a bucket that have a prefix, with their values.
         public func search(_ request: DatastoreSearchRequest) async throws -> DatastoreSearchResponse {
             try await client.call(StellarMethods.Datastore.search, request)
         }
 
-        /// Calls `Delete`.
+        /// Deletes a key.
         public func delete(_ request: DatastoreDeleteRequest) async throws {
             try await client.send(StellarMethods.Datastore.delete, request)
         }
 
-        /// Calls `Backup`.
+        /// Returns a backup of the store.
         public func backup(_ request: DatastoreBackupRequest = .init()) async throws -> DatastoreBackupResponse {
             try await client.call(StellarMethods.Datastore.backup, request)
         }
 
-        /// Calls `Restore`.
+        /// Restores a backup.
         public func restore(_ request: DatastoreRestoreRequest) async throws {
             try await client.send(StellarMethods.Datastore.restore, request)
         }
 
-        /// Calls `Sync`.
+        /// Streams all entries, followed by all deleted keys.
         public func sync(_ request: DatastoreSyncRequest = .init(), _ body: (DatastoreSyncOperation) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Datastore.sync, request, body)
         }
 
-        /// Calls `PeerSync`.
+        /// Syncs the called node's store with another node's.
         public func peerSync(_ request: DatastorePeerSyncRequest) async throws {
             try await client.send(StellarMethods.Datastore.peerSync, request)
         }
@@ -371,22 +371,23 @@ extension StellarClient {
     public struct Events: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: EventsInfoRequest = .init()) async throws -> EventsInfoResponse {
             try await client.call(StellarMethods.Events.info, request)
         }
 
-        /// Always Unimplemented: the original's message server does not exist here.
+        /// Always fails with UNIMPLEMENTED: the original Stellar's message server does not exist.
         public func endpoint(_ request: EventsEndpointRequest = .init()) async throws -> EventsEndpointResponse {
             try await client.call(StellarMethods.Events.endpoint, request)
         }
 
-        /// Streams the messages that are published from now on.
+        /// Streams the messages that are published from now on. A node accepts up to 16 subscribers. The stream fails with
+        /// RESOURCE_EXHAUSTED if the subscriber falls 256 messages behind.
         public func subscribe(_ request: EventsSubscribeRequest, _ body: (EventsMessage) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Events.subscribe, request, body)
         }
 
-        /// Sends a message to the subscribers on all nodes.
+        /// Sends a message of at most 16 KiB to the subscribers on all nodes.
         public func publish(_ request: EventsMessage) async throws {
             try await client.send(StellarMethods.Events.publish, request)
         }
@@ -399,12 +400,12 @@ extension StellarClient {
     public struct Health: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: HealthInfoRequest = .init()) async throws -> HealthInfoResponse {
             try await client.call(StellarMethods.Health.info, request)
         }
 
-        /// Calls `Health`.
+        /// Returns the called node's health.
         public func health(_ request: Google_Protobuf_Empty = .init()) async throws -> HealthHealthResponse {
             try await client.call(StellarMethods.Health.health, request)
         }
@@ -470,7 +471,8 @@ extension StellarClient {
             try await client.call(StellarMethods.Jobs.list, request)
         }
 
-        /// Starts a run on the job's node, and returns without waiting for it. Fails if the job is already running.
+        /// Starts a run on the job's node, and returns without waiting for it. Fails if the job is already running. To wait
+        /// for the result, call Logs with the run's job, number and node, and with follow.
         public func start(_ request: JobsStartRequest) async throws -> JobsRun {
             try await client.call(StellarMethods.Jobs.start, request)
         }
@@ -531,32 +533,32 @@ extension StellarClient {
     public struct Nameserver: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: NameserverInfoRequest = .init()) async throws -> NameserverInfoResponse {
             try await client.call(StellarMethods.Nameserver.info, request)
         }
 
-        /// Calls `Lookup`.
+        /// Returns the records of a name.
         public func lookup(_ request: NameserverLookupRequest) async throws -> NameserverLookupResponse {
             try await client.call(StellarMethods.Nameserver.lookup, request)
         }
 
-        /// Calls `List`.
+        /// Lists all records.
         public func list(_ request: NameserverListRequest) async throws -> NameserverListResponse {
             try await client.call(StellarMethods.Nameserver.list, request)
         }
 
-        /// Calls `Create`.
+        /// Sets the records of a name, replacing any existing ones.
         public func create(_ request: NameserverCreateRequest) async throws {
             try await client.send(StellarMethods.Nameserver.create, request)
         }
 
-        /// Calls `Delete`.
+        /// Deletes the records of a name and type.
         public func delete(_ request: NameserverDeleteRequest) async throws {
             try await client.send(StellarMethods.Nameserver.delete, request)
         }
 
-        /// Asks this node's nameserver as a container does.
+        /// Resolves a name through the called node's nameserver, as a container would.
         public func ask(_ request: NameserverAskRequest) async throws -> NameserverAskResponse {
             try await client.call(StellarMethods.Nameserver.ask, request)
         }
@@ -569,72 +571,72 @@ extension StellarClient {
     public struct Network: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: NetworkInfoRequest = .init()) async throws -> NetworkInfoResponse {
             try await client.call(StellarMethods.Network.info, request)
         }
 
-        /// Calls `AllocateSubnet`.
+        /// Returns a node's subnet. For the called node, waits until its subnet is confirmed.
         public func allocateSubnet(_ request: NetworkAllocateSubnetRequest) async throws -> NetworkAllocateSubnetResponse {
             try await client.call(StellarMethods.Network.allocateSubnet, request)
         }
 
-        /// Calls `GetSubnet`.
+        /// Returns a node's subnet, or fails with NOT_FOUND.
         public func getSubnet(_ request: NetworkGetSubnetRequest) async throws -> NetworkGetSubnetResponse {
             try await client.call(StellarMethods.Network.getSubnet, request)
         }
 
-        /// Calls `DeallocateSubnet`.
+        /// Always fails with UNIMPLEMENTED. Cluster.Forget releases a node's subnet.
         public func deallocateSubnet(_ request: NetworkDeallocateSubnetRequest) async throws {
             try await client.send(StellarMethods.Network.deallocateSubnet, request)
         }
 
-        /// Calls `Configure`.
+        /// Always fails with UNIMPLEMENTED. Set Subnet in the daemon's configuration instead.
         public func configure(_ request: NetworkConfigureRequest) async throws {
             try await client.send(StellarMethods.Network.configure, request)
         }
 
-        /// Calls `Subnets`.
+        /// Lists the subnets of the nodes.
         public func subnets(_ request: Google_Protobuf_Empty = .init()) async throws -> NetworkSubnetsResponse {
             try await client.call(StellarMethods.Network.subnets, request)
         }
 
-        /// Calls `AllocateIP`.
+        /// Allocates an IP address for a container.
         public func allocateIP(_ request: NetworkAllocateIPRequest) async throws -> NetworkAllocateIPResponse {
             try await client.call(StellarMethods.Network.allocateIP, request)
         }
 
-        /// Calls `GetIP`.
+        /// Returns a container's IP address; empty if it has none.
         public func getIP(_ request: NetworkGetIPRequest) async throws -> NetworkGetIPResponse {
             try await client.call(StellarMethods.Network.getIP, request)
         }
 
-        /// Calls `ReleaseIP`.
+        /// Releases a container's IP address.
         public func releaseIP(_ request: NetworkReleaseIPRequest) async throws {
             try await client.send(StellarMethods.Network.releaseIP, request)
         }
 
-        /// Calls `AddRoute`.
+        /// Adds a static route.
         public func addRoute(_ request: NetworkAddRouteRequest) async throws {
             try await client.send(StellarMethods.Network.addRoute, request)
         }
 
-        /// Calls `DeleteRoute`.
+        /// Deletes a static route.
         public func deleteRoute(_ request: NetworkDeleteRouteRequest) async throws {
             try await client.send(StellarMethods.Network.deleteRoute, request)
         }
 
-        /// Calls `Routes`.
+        /// Lists the routes.
         public func routes(_ request: Google_Protobuf_Empty = .init()) async throws -> NetworkRoutesResponse {
             try await client.call(StellarMethods.Network.routes, request)
         }
 
-        /// Not in the original: the network as the called node sees it.
+        /// Returns the called node's view of the network.
         public func overview(_ request: NetworkOverviewRequest = .init()) async throws -> NetworkOverviewResponse {
             try await client.call(StellarMethods.Network.overview, request)
         }
 
-        /// Not in the original: the ports of nodes that lead to containers.
+        /// Lists the published ports.
         public func ports(_ request: NetworkPortsRequest = .init()) async throws -> NetworkPortsResponse {
             try await client.call(StellarMethods.Network.ports, request)
         }
@@ -647,52 +649,52 @@ extension StellarClient {
     public struct Node: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: RuntimeInfoRequest = .init()) async throws -> RuntimeInfoResponse {
             try await client.call(StellarMethods.Node.info, request)
         }
 
-        /// Calls `Containers`.
+        /// Lists the node's containers.
         public func containers(_ request: RuntimeContainersRequest) async throws -> RuntimeContainersResponse {
             try await client.call(StellarMethods.Node.containers, request)
         }
 
-        /// Calls `Container`.
+        /// Returns one container.
         public func container(_ request: RuntimeContainerRequest) async throws -> RuntimeContainerResponse {
             try await client.call(StellarMethods.Node.container, request)
         }
 
-        /// Calls `Images`.
+        /// Lists the node's images.
         public func images(_ request: RuntimeImagesRequest = .init()) async throws -> RuntimeImagesResponse {
             try await client.call(StellarMethods.Node.images, request)
         }
 
-        /// Calls `SetupContainerNetwork`.
+        /// Always fails with UNIMPLEMENTED: containers get their network through CNI when they are created.
         public func setupContainerNetwork(_ request: RuntimeContainerNetworkRequest) async throws {
             try await client.send(StellarMethods.Node.setupContainerNetwork, request)
         }
 
-        /// Calls `CreateContainer`.
+        /// Adds a replica to an app, on the called node.
         public func createContainer(_ request: RuntimeCreateContainerRequest) async throws {
             try await client.send(StellarMethods.Node.createContainer, request)
         }
 
-        /// Calls `DeleteContainer`.
+        /// Deletes a replica's container, and creates a new one in its place.
         public func deleteContainer(_ request: RuntimeDeleteContainerRequest) async throws {
             try await client.send(StellarMethods.Node.deleteContainer, request)
         }
 
-        /// Calls `RestartContainer`.
+        /// Restarts a replica.
         public func restartContainer(_ request: RuntimeRestartContainerRequest) async throws {
             try await client.send(StellarMethods.Node.restartContainer, request)
         }
 
-        /// Calls `PullImage`.
+        /// Pulls an image, and streams the progress.
         public func pullImage(_ request: RuntimePullImageRequest, _ body: (RuntimePullProgress) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Node.pullImage, request, body)
         }
 
-        /// Calls `DeleteImage`.
+        /// Deletes an image from the node.
         public func deleteImage(_ request: RuntimeDeleteImageRequest) async throws {
             try await client.send(StellarMethods.Node.deleteImage, request)
         }
@@ -705,12 +707,12 @@ extension StellarClient {
     package struct PeerApps: Sendable {
         let client: StellarClient
 
-        /// An app's records, unless the caller already has them. Changes nothing.
+        /// Returns an app's records, unless the caller already has them. Changes nothing.
         package func newest(_ request: PeerAppNewestRequest) async throws -> PeerAppNewestResponse {
             try await client.call(StellarMethods.PeerApps.newest, request)
         }
 
-        /// The digest that the called node would run for an image. Changes nothing.
+        /// Returns the digest that the called node would run for an image. Changes nothing.
         package func resolve(_ request: PeerAppResolveRequest) async throws -> PeerAppResolveResponse {
             try await client.call(StellarMethods.PeerApps.resolve, request)
         }
@@ -720,12 +722,12 @@ extension StellarClient {
             try await client.stream(StellarMethods.PeerApps.prepare, request, body)
         }
 
-        /// Applies a record and does this node's part of it, until each slot runs or has failed.
+        /// Applies an app's records, and waits until each replica on the called node is running or has failed.
         package func apply(_ request: PeerAppApplyRequest, _ body: (PeerAppEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerApps.apply, request, body)
         }
 
-        /// Stops and starts slots of this node.
+        /// Restarts replicas on the called node.
         package func restart(_ request: PeerAppRestartRequest, _ body: (PeerAppEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerApps.restart, request, body)
         }
@@ -771,117 +773,118 @@ extension StellarClient {
     package struct PeerNode: Sendable {
         let client: StellarClient
 
-        /// Calls `Health`.
+        /// Returns the node's health.
         package func health(_ request: PeerNodeHealthRequest) async throws -> PeerNodeHealthResponse {
             try await client.call(StellarMethods.PeerNode.health, request)
         }
 
-        /// containerd's containers and images.
+        /// Lists containerd's containers.
         package func containers(_ request: PeerNodeContainersRequest) async throws -> PeerNodeContainersResponse {
             try await client.call(StellarMethods.PeerNode.containers, request)
         }
 
-        /// Calls `Images`.
+        /// Lists containerd's images.
         package func images(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeImagesResponse {
             try await client.call(StellarMethods.PeerNode.images, request)
         }
 
-        /// Removes a node that is dead or has left from the called node's gossip.
+        /// Removes a node that is down or has left from the gossip member list.
         package func forget(_ request: PeerNodeForgetRequest) async throws {
             try await client.send(StellarMethods.PeerNode.forget, request)
         }
 
-        /// The fingerprints of the gossip keys.
+        /// Returns the fingerprints of the gossip keys.
         package func keys(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeKeysResponse {
             try await client.call(StellarMethods.PeerNode.keys, request)
         }
 
-        /// Calls `ChangeKeys`.
+        /// Adds, activates or removes a gossip key.
         package func changeKeys(_ request: PeerNodeChangeKeysRequest) async throws {
             try await client.send(StellarMethods.PeerNode.changeKeys, request)
         }
 
-        /// The round trips that the called node measured.
+        /// Returns the measured round-trip times to other nodes.
         package func roundTrips(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeRoundTripsResponse {
             try await client.call(StellarMethods.PeerNode.roundTrips, request)
         }
 
-        /// How far the called node's copy of the replicated store is.
+        /// Returns the replication status of the store.
         package func storeStatus(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeStoreStatusResponse {
             try await client.call(StellarMethods.PeerNode.storeStatus, request)
         }
 
-        /// The writes that the called node quarantined.
+        /// Lists the quarantined writes.
         package func quarantine(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeQuarantineResponse {
             try await client.call(StellarMethods.PeerNode.quarantine, request)
         }
 
-        /// Calls `ChangeQuarantine`.
+        /// Accepts or drops quarantined writes.
         package func changeQuarantine(_ request: PeerNodeChangeQuarantineRequest) async throws {
             try await client.send(StellarMethods.PeerNode.changeQuarantine, request)
         }
 
-        /// Sends a replica no more requests. Returns when those that the called node's proxy had sent it have ended, or the limit is over.
+        /// Stops sending requests to a replica. Returns when the proxy's requests in flight have finished, or after the
+        /// timeout.
         package func drain(_ request: PeerNodeDrainRequest) async throws {
             try await client.send(StellarMethods.PeerNode.drain, request)
         }
 
-        /// Which ports programs of the called node's host have.
+        /// Returns which of the given ports are in use by processes on the host.
         package func takenPorts(_ request: PeerNodeTakenPortsRequest) async throws -> PeerNodeTakenPortsResponse {
             try await client.call(StellarMethods.PeerNode.takenPorts, request)
         }
 
-        /// Grants slots of services that must never run twice to a node, each to one node at a time.
+        /// Grants leases for replicas that must never run twice. Only one node at a time holds a replica's lease.
         package func lease(_ request: PeerNodeLeaseRequest) async throws -> PeerNodeLeaseResponse {
             try await client.call(StellarMethods.PeerNode.lease, request)
         }
 
-        /// The hosts that asked the called node to be admitted.
+        /// Lists the hosts that are waiting to be admitted.
         package func waitingHosts(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeWaitingHostsResponse {
             try await client.call(StellarMethods.PeerNode.waitingHosts, request)
         }
 
-        /// Admits one of them.
+        /// Admits a waiting host.
         package func admit(_ request: AccessAdmitRequest) async throws {
             try await client.send(StellarMethods.PeerNode.admit, request)
         }
 
-        /// The keys of gossip, for a node that missed their change.
+        /// Returns the gossip keys, for a node that missed a rotation.
         package func gossipKeys(_ request: Google_Protobuf_Empty = .init()) async throws -> PeerNodeGossipKeysResponse {
             try await client.call(StellarMethods.PeerNode.gossipKeys, request)
         }
 
-        /// One step towards a new authority of the cluster.
+        /// Runs one step of a CA rotation.
         package func changeAuthority(_ request: PeerNodeChangeAuthorityRequest) async throws {
             try await client.send(StellarMethods.PeerNode.changeAuthority, request)
         }
 
-        /// In an open cluster: gets a certificate of the authority that will count.
+        /// In an open cluster: obtains a certificate from the future CA.
         package func secure(_ request: PeerNodeSecureRequest) async throws {
             try await client.send(StellarMethods.PeerNode.secure, request)
         }
 
-        /// It counts from now on; the called daemon starts again.
+        /// Switches to that certificate, and restarts the daemon.
         package func switchToSecured(_ request: Google_Protobuf_Empty = .init()) async throws {
             try await client.send(StellarMethods.PeerNode.switchToSecured, request)
         }
 
-        /// What the called node's replicas use.
+        /// Returns the resource usage of the replicas.
         package func usage(_ request: Google_Protobuf_Empty = .init()) async throws -> ReplicaUsageResponse {
             try await client.call(StellarMethods.PeerNode.usage, request)
         }
 
-        /// An app's recent resource use and requests on the called node.
+        /// Returns an app's recent resource usage and requests.
         package func history(_ request: MonitorHistoryRequest) async throws -> MonitorHistoryResponse {
             try await client.call(StellarMethods.PeerNode.history, request)
         }
 
-        /// The bytes that the called node's volumes have on its disk.
+        /// Returns the disk usage of volumes, in bytes.
         package func volumeSizes(_ request: PeerNodeVolumeSizesRequest) async throws -> PeerNodeVolumeSizesResponse {
             try await client.call(StellarMethods.PeerNode.volumeSizes, request)
         }
 
-        /// To the called node's subscribers.
+        /// Delivers a message to the local subscribers.
         package func deliver(_ request: EventsMessage) async throws {
             try await client.send(StellarMethods.PeerNode.deliver, request)
         }
@@ -894,12 +897,12 @@ extension StellarClient {
     package struct PeerStore: Sendable {
         let client: StellarClient
 
-        /// Each side sends what the other lacks. What the frames hold is the business of the store's machine.
+        /// Syncs two stores: each side sends the writes that the other lacks. The StellarStore module defines the frames.
         package func exchange<Result: Sendable>(_ body: (RPCTypedCall<PeerExchangeFrame, PeerExchangeFrame>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.PeerStore.exchange, body)
         }
 
-        /// How far the answering node has what another one wrote.
+        /// Returns the latest write that the called node has from an origin.
         package func seen(_ request: PeerSeenRequest) async throws -> PeerSeenResponse {
             try await client.call(StellarMethods.PeerStore.seen, request)
         }
@@ -935,42 +938,42 @@ extension StellarClient {
     public struct Proxy: Sendable {
         let client: StellarClient
 
-        /// Calls `Info`.
+        /// Returns the service's package name.
         public func info(_ request: ProxyInfoRequest = .init()) async throws -> ProxyInfoResponse {
             try await client.call(StellarMethods.Proxy.info, request)
         }
 
-        /// Has the proxy read its configuration again.
+        /// Reloads the proxy's configuration.
         public func reload(_ request: ProxyReloadRequest = .init()) async throws {
             try await client.send(StellarMethods.Proxy.reload, request)
         }
 
-        /// Connects to each upstream while answering.
+        /// Lists the host names and their replicas, and checks that each replica accepts a connection.
         public func backends(_ request: ProxyBackendRequest = .init()) async throws -> ProxyBackendResponse {
             try await client.call(StellarMethods.Proxy.backends, request)
         }
 
-        /// Calls `Status`.
+        /// Returns the proxy's state, ports and host names.
         public func status(_ request: ProxyStatusRequest) async throws -> ProxyStatusResponse {
             try await client.call(StellarMethods.Proxy.status, request)
         }
 
-        /// Caddy's configuration, without private keys.
+        /// Returns Caddy's configuration, without private keys.
         public func config(_ request: ProxyConfigRequest = .init()) async throws -> ProxyConfigResponse {
             try await client.call(StellarMethods.Proxy.config, request)
         }
 
-        /// The certificates of hosts with HTTPS.
+        /// Lists the certificates of HTTPS host names.
         public func certificates(_ request: ProxyCertificatesRequest = .init()) async throws -> ProxyCertificatesResponse {
             try await client.call(StellarMethods.Proxy.certificates, request)
         }
 
-        /// Gives all nodes a certificate for a host, or deletes it. No method returns its key.
+        /// Installs a certificate for a host name on all nodes, or deletes it. No method returns its key.
         public func setCertificate(_ request: ProxySetCertificateRequest) async throws {
             try await client.send(StellarMethods.Proxy.setCertificate, request)
         }
 
-        /// The requests that this node's proxy has answered, oldest first.
+        /// Streams the proxy's access log, oldest first.
         public func logs(_ request: ProxyLogsRequest, _ body: (ProxyLogsResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Proxy.logs, request, body)
         }
@@ -983,27 +986,27 @@ extension StellarClient {
     public struct Replicas: Sendable {
         let client: StellarClient
 
-        /// Calls `Logs`.
+        /// Streams the output of replicas.
         public func logs(_ request: ReplicaLogsRequest, _ body: (ReplicaLogsResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Replicas.logs, request, body)
         }
 
-        /// What nodes did about replicas, and what became of them, in the form of logs. Without names it is about all apps.
+        /// Streams the events of apps, in the same format as logs. Without names, it covers all apps.
         public func events(_ request: ReplicaLogsRequest, _ body: (ReplicaLogsResponse) async throws -> Void) async throws {
             try await client.stream(StellarMethods.Replicas.events, request, body)
         }
 
-        /// Runs a command in a replica. The first request is its start.
+        /// Runs a command in a replica. The first request must be a start.
         public func exec<Result: Sendable>(_ body: (RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Replicas.exec, body)
         }
 
-        /// Connects to a port of a replica. The first request says which.
+        /// Connects to a port of a replica. The first request must be a start.
         public func forward<Result: Sendable>(_ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Replicas.forward, body)
         }
 
-        /// What replicas that run use now.
+        /// Returns the current resource usage of running replicas.
         public func usage(_ request: ReplicaUsageRequest) async throws -> ReplicaUsageResponse {
             try await client.call(StellarMethods.Replicas.usage, request)
         }
@@ -1016,7 +1019,7 @@ extension StellarClient {
     public struct Scheduler: Sendable {
         let client: StellarClient
 
-        /// Calls `Schedule`.
+        /// Returns the nodes that would run a service's replicas.
         public func schedule(_ request: SchedulerScheduleRequest) async throws -> SchedulerScheduleResponse {
             try await client.call(StellarMethods.Scheduler.schedule, request)
         }

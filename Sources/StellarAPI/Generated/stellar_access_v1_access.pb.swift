@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Who belongs to the cluster: its nodes, and the people and programs that may use it.
+/// Cluster membership and credentials: admits nodes, and issues and revokes logins and tokens.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -56,7 +56,7 @@ public nonisolated struct AccessAuthorityResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// PEM.
+  /// In PEM format.
   public var certificate: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -79,7 +79,7 @@ public nonisolated struct AccessJoinRequest: Sendable {
     set {step = .hello(newValue)}
   }
 
-  /// 32 random bytes, after the nonce of the node.
+  /// 32 random bytes, sent after receiving the node's nonce.
   public var nonce: Data {
     get {
       if case .nonce(let v)? = step {return v}
@@ -92,7 +92,7 @@ public nonisolated struct AccessJoinRequest: Sendable {
 
   public nonisolated enum OneOf_Step: Equatable, Sendable {
     case hello(AccessJoinRequest.Hello)
-    /// 32 random bytes, after the nonce of the node.
+    /// 32 random bytes, sent after receiving the node's nonce.
     case nonce(Data)
 
   }
@@ -102,16 +102,17 @@ public nonisolated struct AccessJoinRequest: Sendable {
     // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
     // methods supported on all messages.
 
-    /// Of the new node.
+    /// The name of the new node.
     public var name: String = String()
 
-    /// A SubjectPublicKeyInfo (RFC 5280, section 4.1.2.7) in DER, of P-256.
+    /// A P-256 public key, as a DER SubjectPublicKeyInfo (RFC 5280, section 4.1.2.7).
     public var publicKey: Data = Data()
 
-    /// SHA-256 of the nonce that follows: neither side can choose its nonce by that of the other.
+    /// The SHA-256 hash of the nonce that the host sends next, so that neither side can choose its nonce after seeing
+    /// the other's.
     public var commitment: Data = Data()
 
-    /// Empty without one.
+    /// A join token; empty if the host has none.
     public var token: String = String()
 
     public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -138,7 +139,7 @@ public nonisolated struct AccessJoinResponse: Sendable {
     set {step = .nonce(newValue)}
   }
 
-  /// A person compares the code, and admits the host with it.
+  /// The verification code, which an operator compares and passes to Admit.
   public var code: String {
     get {
       if case .code(let v)? = step {return v}
@@ -160,26 +161,26 @@ public nonisolated struct AccessJoinResponse: Sendable {
   public nonisolated enum OneOf_Step: Equatable, Sendable {
     /// 32 random bytes.
     case nonce(Data)
-    /// A person compares the code, and admits the host with it.
+    /// The verification code, which an operator compares and passes to Admit.
     case code(String)
     case admission(AccessJoinResponse.Admission)
 
   }
 
-  /// What a node needs. A node with it can admit others.
+  /// The credentials of the new node. They include the CA's key, so that it can admit other nodes.
   public nonisolated struct Admission: Sendable {
     // SwiftProtobuf.Message conformance is added in an extension below. See the
     // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
     // methods supported on all messages.
 
-    /// PEM, all three.
+    /// The node's certificate. This and the next two fields are in PEM format.
     public var certificate: String = String()
 
     public var authorityCertificate: String = String()
 
     public var authorityKey: String = String()
 
-    /// The first one encrypts.
+    /// The first key is used for encryption.
     public var gossipKeys: [Data] = []
 
     public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -195,10 +196,10 @@ public nonisolated struct AccessStatusResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The cluster's id, as its certificates have it; empty where it is open.
+  /// The cluster ID in its certificates; empty for an open cluster.
   public var cluster: String = String()
 
-  /// Until then, hosts of connected networks are admitted without a person; unset: they are not.
+  /// Until this time, hosts on directly connected networks are admitted automatically. Unset if the window is closed.
   public var windowEnd: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_windowEnd ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_windowEnd = newValue}
@@ -228,7 +229,7 @@ public nonisolated struct AccessWaitingHost: Sendable {
 
   public var code: String = String()
 
-  /// The host's, without a port.
+  /// The host's IP address.
   public var address: String = String()
 
   public var since: SwiftProtobuf.Google_Protobuf_Timestamp {
@@ -240,7 +241,7 @@ public nonisolated struct AccessWaitingHost: Sendable {
   /// Clears the value of `since`. Subsequent reads from it will return its default value.
   public mutating func clearSince() {self._since = nil}
 
-  /// The node that it asked.
+  /// The node that the host contacted.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -285,13 +286,13 @@ public nonisolated struct AccessChangeWindowRequest: Sendable {
   fileprivate var _length: SwiftProtobuf.Google_Protobuf_Duration? = nil
 }
 
-/// A token, by what may be shown of it.
+/// The metadata of a token, without its secret.
 public nonisolated struct AccessToken: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The first letters of the token's text.
+  /// The first characters of the token.
   public var id: String = String()
 
   public var expiry: SwiftProtobuf.Google_Protobuf_Timestamp {
@@ -303,15 +304,15 @@ public nonisolated struct AccessToken: Sendable {
   /// Clears the value of `expiry`. Subsequent reads from it will return its default value.
   public mutating func clearExpiry() {self._expiry = nil}
 
-  /// Hosts that it still admits.
+  /// The number of remaining uses.
   public var uses: UInt32 = 0
 
   public var createdBy: String = String()
 
-  /// SHA-256 of its secret. Only in the store.
+  /// The SHA-256 hash of the secret. Set only in the store.
   public var hash: Data = Data()
 
-  /// Set: it gives this login, and admits no host.
+  /// If set, the token grants this login instead of admitting hosts.
   public var login: AccessGrantRequest {
     get {_login ?? AccessGrantRequest()}
     set {_login = newValue}
@@ -334,7 +335,7 @@ public nonisolated struct AccessCreateTokenRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Unset: a day.
+  /// Defaults to one day.
   public var lifetime: SwiftProtobuf.Google_Protobuf_Duration {
     get {_lifetime ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_lifetime = newValue}
@@ -344,10 +345,10 @@ public nonisolated struct AccessCreateTokenRequest: Sendable {
   /// Clears the value of `lifetime`. Subsequent reads from it will return its default value.
   public mutating func clearLifetime() {self._lifetime = nil}
 
-  /// 0: one.
+  /// The number of times that the token can be used. 0 means once.
   public var uses: UInt32 = 0
 
-  /// Set: the token gives this login, and admits no host.
+  /// If set, the token grants this login instead of admitting hosts.
   public var login: AccessGrantRequest {
     get {_login ?? AccessGrantRequest()}
     set {_login = newValue}
@@ -370,7 +371,7 @@ public nonisolated struct AccessCreateTokenResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// It is shown this once.
+  /// The token itself. It cannot be retrieved again.
   public var text: String = String()
 
   public var token: AccessToken {
@@ -406,7 +407,7 @@ public nonisolated struct AccessCredential: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Of the person or program, or of the node.
+  /// The name of the user, client or node.
   public var name: String = String()
 
   /// node, admin, deploy or view.
@@ -421,7 +422,7 @@ public nonisolated struct AccessCredential: Sendable {
   /// Clears the value of `created`. Subsequent reads from it will return its default value.
   public mutating func clearCreated() {self._created = nil}
 
-  /// Unset: it does not expire.
+  /// Unset if the credential does not expire.
   public var expiry: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_expiry ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_expiry = newValue}
@@ -433,15 +434,15 @@ public nonisolated struct AccessCredential: Sendable {
 
   public var createdBy: String = String()
 
-  /// SHA-256 of public_key, or else of the certificate, in hexadecimal.
+  /// The SHA-256 hash of public_key, or else of the certificate, in hexadecimal.
   public var fingerprint: String = String()
 
   public var apps: [String] = []
 
-  /// Of a node: a SubjectPublicKeyInfo in DER.
+  /// For a node: its public key, as a DER SubjectPublicKeyInfo.
   public var publicKey: Data = Data()
 
-  /// Of a node. A database from a backup may be of another one.
+  /// For a node: its cluster ID. A restored backup may contain nodes of another cluster.
   public var cluster: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -462,7 +463,7 @@ public nonisolated struct AccessGrantRequest: Sendable {
   /// admin, deploy or view.
   public var role: String = String()
 
-  /// Unset: a year.
+  /// Defaults to one year.
   public var lifetime: SwiftProtobuf.Google_Protobuf_Duration {
     get {_lifetime ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_lifetime = newValue}
@@ -472,7 +473,8 @@ public nonisolated struct AccessGrantRequest: Sendable {
   /// Clears the value of `lifetime`. Subsequent reads from it will return its default value.
   public mutating func clearLifetime() {self._lifetime = nil}
 
-  /// Limits deploy or view to the apps with these names, in which * is any text; none is all.
+  /// Limits the deploy or view role to apps that match these patterns, in which `*` matches any text. Empty means all
+  /// apps.
   public var apps: [String] = []
 
   /// Only for Grant: returns a bearer token for the HTTP gateway instead of a certificate.
@@ -499,7 +501,7 @@ public nonisolated struct AccessGrantResponse: @unchecked Sendable {
   /// Clears the value of `credential`. Subsequent reads from it will return its default value.
   public mutating func clearCredential() {_uniqueStorage()._credential = nil}
 
-  /// PEM: the certificate, its key, and the certificate of the cluster's authority.
+  /// The client certificate. This, its key and the CA certificate are in PEM format.
   public var certificate: String {
     get {_storage._certificate}
     set {_uniqueStorage()._certificate = newValue}
@@ -515,7 +517,7 @@ public nonisolated struct AccessGrantResponse: @unchecked Sendable {
     set {_uniqueStorage()._authorityCertificate = newValue}
   }
 
-  /// host:port of the APIs of the nodes.
+  /// The API addresses of the nodes, as host:port.
   public var addresses: [String] {
     get {_storage._addresses}
     set {_uniqueStorage()._addresses = newValue}
@@ -564,7 +566,7 @@ public nonisolated struct AccessRevokeRequest: Sendable {
   public init() {}
 }
 
-/// The admission window, in the store.
+/// The admission window, as it is stored.
 public nonisolated struct AccessWindow: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Applications: create, delete, list, inspect and restart.
+/// Deploys, inspects, scales and deletes apps.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -62,10 +62,11 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
 
   public var services: [RuntimeService] = []
 
-  /// The app file (Docs/AppFile.md): JSON of at most 2 MiB and 50,000 values.
+  /// The app file (Docs/Reference/AppFile.md), as JSON of at most 2 MiB and 50,000 values. In responses to the view
+  /// role, it omits environment variables, passwords, headers and Caddy directives.
   public var spec: String = String()
 
-  /// Changes an app that exists without a deploy: tags keep their digests, and finished jobs do not run again.
+  /// Updates an existing app without a full deploy: tags keep their digests, and finished jobs do not run again.
   public var keepImages: Bool = false
 
   /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
@@ -77,8 +78,13 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
   public var secrets: Dictionary<String,Data> = [:]
 
-  /// The content of the spec's files, each encoded as described in Docs/API.md. The spec refers to one by its SHA-256 hash.
-  /// Content that the app already has may be left out. At most 1 MB each, and 4 MB together.
+  /// The content of the spec's files, which the daemon cannot read from a `source`. The spec refers to an entry with a
+  /// `digest` of `sha256:` and the entry's hash in hexadecimal. Content that the app already has may be left out. At
+  /// most 1 MB each, and 4 MB together.
+  ///
+  /// An entry starts with a kind (1 byte), the permissions (2 bytes) and a count (4 bytes), all big-endian. Kind 0 is a
+  /// file, followed by `count` bytes. Kind 1 is a directory, followed by `count` children, sorted by the bytes of their
+  /// names. Each child is the length of its name (1 byte), the name in UTF-8, and an entry.
   public var files: [Data] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -86,15 +92,14 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   public init() {}
 }
 
-/// One step of a command. The stream ends OK when the reachable nodes have done their part; otherwise with an
-/// error that names the first slot that does not run. A slot that waits for an unreachable node is `waiting`,
-/// and the message names the node.
+/// A progress update. The stream ends with OK when all reachable nodes have finished, and otherwise with an error that
+/// names the first replica that is not running. A replica on an unreachable node has the state `waiting`.
 public nonisolated struct ApplicationCreateProgress: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The container id, e.g. example.redis.0; empty for the whole app.
+  /// The replica's ID, such as example.redis.0; empty for an update about the whole app.
   public var slot: String = String()
 
   public var node: String = String()
@@ -112,10 +117,10 @@ public nonisolated struct ApplicationCreateProgress: Sendable {
 
   public var total: Int64 = 0
 
-  /// A text; the reason when the state is failed.
+  /// A human-readable message. If the state is failed, the reason.
   public var message: String = String()
 
-  /// With failed: the container's last lines of output, oldest first.
+  /// If the state is failed: the replica's last lines of output, oldest first.
   public var log: [String] = []
 
   /// While pulling: the image.
@@ -182,7 +187,7 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
     set {_uniqueStorage()._name = newValue}
   }
 
-  /// One per container.
+  /// One entry per replica.
   public var services: [RuntimeService] {
     get {_storage._services}
     set {_uniqueStorage()._services = newValue}
@@ -212,7 +217,7 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   /// Clears the value of `definition`. Subsequent reads from it will return its default value.
   public mutating func clearDefinition() {_uniqueStorage()._definition = nil}
 
-  /// Present while its replicas change to a new form.
+  /// Set during a rolling update.
   public var rollout: ApplicationRollout {
     get {_storage._rollout ?? ApplicationRollout()}
     set {_uniqueStorage()._rollout = newValue}
@@ -222,7 +227,7 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   /// Clears the value of `rollout`. Subsequent reads from it will return its default value.
   public mutating func clearRollout() {_uniqueStorage()._rollout = nil}
 
-  /// Why the form from before runs instead of the newest one; empty where that is not so.
+  /// Why the newest version was rolled back; empty if it was not.
   public var rollbackReason: String {
     get {_storage._rollbackReason}
     set {_uniqueStorage()._rollbackReason = newValue}
@@ -266,10 +271,10 @@ public nonisolated struct ApplicationRolloutRequest: Sendable {
     public typealias RawValue = Int
     case pause // = 0
 
-    /// The stream ends with the rollout.
+    /// Resumes the rolling update. The stream ends when it has finished.
     case resume // = 1
 
-    /// Back to the form from before. The stream ends with the rollout.
+    /// Rolls back to the previous version. The stream ends when that has finished.
     case undo // = 2
     case UNRECOGNIZED(Int)
 
@@ -399,10 +404,10 @@ public nonisolated struct ApplicationRebalanceRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Empty: all apps.
+  /// The app to rebalance; empty for all apps.
   public var name: String = String()
 
-  /// Changes nothing.
+  /// Returns the steps without moving anything.
   public var dryRun: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -502,7 +507,7 @@ public nonisolated struct ApplicationPlanRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// One of these; the first present one counts.
+  /// Set one of create, scale and delete. If several are set, the first is used.
   public var create: ApplicationCreateRequest {
     get {_create ?? ApplicationCreateRequest()}
     set {_create = newValue}
@@ -551,7 +556,7 @@ public nonisolated struct ApplicationPlanStep: Sendable {
   /// create, replace, keep or remove; for jobs and pre_start steps also run or schedule.
   public var action: String = String()
 
-  /// An optional text: what the replica waits for, where it was before.
+  /// Optional details, such as the replica's previous node.
   public var note: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// What the whole cluster has: its nodes, their health, containers and images.
+/// Inspects and manages the cluster's nodes, gossip and replicated store.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -68,7 +68,7 @@ public nonisolated struct ClusterContainersResponse: Sendable {
 
   public var containers: [ClusterContainer] = []
 
-  /// Ours: nodes whose containers are not among these, with the reason.
+  /// The nodes whose containers could not be listed, with the reason.
   public var missing: [ClusterNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -123,7 +123,7 @@ public nonisolated struct ClusterImagesResponse: Sendable {
 
   public var images: [RuntimeImage] = []
 
-  /// Ours: nodes whose images are not among these, with the reason.
+  /// The nodes whose images could not be listed, with the reason.
   public var missing: [ClusterNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -143,9 +143,8 @@ public nonisolated struct ClusterNode: Sendable {
 
   public var labels: Dictionary<String,String> = [:]
 
-  /// Ours, from here on.
-  /// alive; suspect: it does not answer others, and may object; dead: it did not object; left: it said so; unreachable: the
-  /// node that answers this cannot get an answer of it.
+  /// alive; suspect (it missed a probe, but can still refute that); dead (declared down by gossip); left (it left
+  /// voluntarily); or unreachable (the called node got no response from it).
   public var status: String = String()
 
   /// When it was last known to be alive.
@@ -158,16 +157,16 @@ public nonisolated struct ClusterNode: Sendable {
   /// Clears the value of `lastSeen`. Subsequent reads from it will return its default value.
   public mutating func clearLastSeen() {self._lastSeen = nil}
 
-  /// host:port of the gossip of another live node that has the same name.
+  /// The gossip address of another live node that has the same name.
   public var conflict: String = String()
 
-  /// Why it is not alive, in words.
+  /// Why the node is not alive.
   public var reason: String = String()
 
-  /// host:port of its gossip.
+  /// The gossip address, host:port.
   public var gossipAddress: String = String()
 
-  /// cordoned: it gets no new replicas; draining: its replicas move to other nodes; empty: neither.
+  /// cordoned (it gets no new replicas), draining (its replicas are moving to other nodes), or empty.
   public var scheduling: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -213,10 +212,10 @@ public nonisolated struct ClusterHealthRequest: Sendable {
     public typealias RawValue = Int
     case all // = 0
 
-    /// Without the peers that each node sees: n nodes have n times n of them.
+    /// Omits each node's list of peers, which grows quadratically with the cluster.
     case problems // = 1
 
-    /// Also without the problems of each node, for which the node must search: only its system, start, CPUs and memory.
+    /// Also omits problems, which are expensive to collect. Returns only the OS, start time, CPUs and memory.
     case host // = 2
     case UNRECOGNIZED(Int)
 
@@ -310,7 +309,7 @@ public nonisolated struct ClusterNodeOutcome: Sendable {
 
   public var node: String = String()
 
-  /// Empty when the node did its share.
+  /// Empty if the node succeeded.
   public var error: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -342,21 +341,22 @@ public nonisolated struct ClusterForgetResponse: Sendable {
   public init() {}
 }
 
-/// A gossip key, by what may be shown of it.
+/// The metadata of a gossip key.
 public nonisolated struct ClusterKey: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The first 8 bytes of its SHA-256, in hexadecimal.
+  /// The first 8 bytes of the key's SHA-256 hash, in hexadecimal.
   public var fingerprint: String = String()
 
   /// 16, 24 or 32 bytes.
   public var size: UInt32 = 0
 
-  /// The nodes that decrypt with it, and those that encrypt with it.
+  /// The nodes that can decrypt with the key.
   public var nodes: [String] = []
 
+  /// The nodes that encrypt with the key.
   public var primaryOn: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -395,7 +395,7 @@ public nonisolated struct ClusterChangeKeysRequest: Sendable {
 
   public var change: ClusterChangeKeysRequest.Change = .unknown
 
-  /// The key itself, which only ADD needs, or the fingerprint of one that is there.
+  /// The key itself. Only ADD needs it; the other changes can use the fingerprint of an installed key.
   public var key: Data = Data()
 
   public var fingerprint: String = String()
@@ -406,10 +406,10 @@ public nonisolated struct ClusterChangeKeysRequest: Sendable {
     public typealias RawValue = Int
     case unknown // = 0
 
-    /// Decrypt with it.
+    /// Adds the key for decryption.
     case add // = 1
 
-    /// Encrypt with it.
+    /// Uses the key for encryption.
     case use // = 2
     case remove // = 3
     case UNRECOGNIZED(Int)
@@ -492,16 +492,16 @@ public nonisolated struct ClusterPeer: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// As it was declared, or host:port of a node that was known once.
+  /// The address as configured, or the host:port of a remembered node.
   public var address: String = String()
 
-  /// It is in the daemon's configuration.
+  /// Whether the peer is in the daemon's configuration.
   public var declared: Bool = false
 
-  /// The node that is there, where that is known.
+  /// The name of the node at that address, if known.
   public var node: String = String()
 
-  /// Its status as of Node.
+  /// As in Node.
   public var status: String = String()
 
   public var lastSuccess: SwiftProtobuf.Google_Protobuf_Timestamp {
@@ -522,10 +522,10 @@ public nonisolated struct ClusterPeer: Sendable {
   /// Clears the value of `lastTry`. Subsequent reads from it will return its default value.
   public mutating func clearLastTry() {self._lastTry = nil}
 
-  /// Why the last try failed; empty when it did not.
+  /// Why the last attempt failed; empty if it succeeded.
   public var lastError: String = String()
 
-  /// Unset while there is no need to try.
+  /// Unset if no attempt is scheduled.
   public var nextTry: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_nextTry ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_nextTry = newValue}
@@ -535,7 +535,7 @@ public nonisolated struct ClusterPeer: Sendable {
   /// Clears the value of `nextTry`. Subsequent reads from it will return its default value.
   public mutating func clearNextTry() {self._nextTry = nil}
 
-  /// Tries that failed since the last that did not.
+  /// The number of consecutive failed attempts.
   public var failures: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -569,7 +569,7 @@ public nonisolated struct ClusterRoundTripsResponse: Sendable {
   public init() {}
 }
 
-/// What one node has measured.
+/// The round-trip times that one node measured.
 public nonisolated struct ClusterRoundTripRow: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -579,7 +579,7 @@ public nonisolated struct ClusterRoundTripRow: Sendable {
 
   public var roundTrips: [ClusterRoundTrip] = []
 
-  /// Why there are none.
+  /// Why the node has no measurements.
   public var error: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -647,7 +647,7 @@ public nonisolated struct ClusterNodeStatus: @unchecked Sendable {
   /// Clears the value of `node`. Subsequent reads from it will return its default value.
   public mutating func clearNode() {_uniqueStorage()._node = nil}
 
-  /// Unset where the node did not say.
+  /// Unset if the node did not respond.
   public var store: ClusterStoreStatus {
     get {_storage._store ?? ClusterStoreStatus()}
     set {_uniqueStorage()._store = newValue}
@@ -657,7 +657,7 @@ public nonisolated struct ClusterNodeStatus: @unchecked Sendable {
   /// Clears the value of `store`. Subsequent reads from it will return its default value.
   public mutating func clearStore() {_uniqueStorage()._store = nil}
 
-  /// What others have and it lacks, as far as they answered. Empty: its copy is that of all who answered.
+  /// The writes that this node lacks, by origin. Empty if it is in sync with all nodes that responded.
   public var behind: [ClusterStoreLag] {
     get {_storage._behind}
     set {_uniqueStorage()._behind = newValue}
@@ -675,21 +675,21 @@ public nonisolated struct ClusterStoreStatus: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Of each node's writes, how far this one has them.
+  /// The latest write that this node has from each origin.
   public var seen: [ClusterStoreSeen] = []
 
-  /// Live entries.
+  /// The number of live entries.
   public var entries: UInt64 = 0
 
-  /// Since its start it has compared its copy with another node's.
+  /// Whether the node has synced with another node since it started.
   public var synced: Bool = false
 
   public var quarantined: [ClusterQuarantined] = []
 
-  /// What is wrong with the node's wall clock, in words. Empty: nothing that the node knows.
+  /// A problem with the node's wall clock; empty if none is known.
   public var clock: String = String()
 
-  /// Why the last exchanges with other nodes failed; empty: they did not.
+  /// Why the last sync with other nodes failed; empty if it succeeded.
   public var exchange: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -702,10 +702,10 @@ public nonisolated struct ClusterStoreSeen: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Who wrote.
+  /// The node that made the writes.
   public var origin: String = String()
 
-  /// The last of the writes: an epoch in the high 5 bits, then 42 bits of milliseconds since 1970, and a counter.
+  /// The timestamp of the latest write: an epoch in the high 5 bits, 42 bits of milliseconds since 1970, and a counter.
   public var stamp: UInt64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -720,7 +720,7 @@ public nonisolated struct ClusterStoreLag: Sendable {
 
   public var origin: String = String()
 
-  /// When the last write of it was made that the node has, and the last that another node has.
+  /// The time of the origin's latest write on this node.
   public var has: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_has ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_has = newValue}
@@ -730,6 +730,7 @@ public nonisolated struct ClusterStoreLag: Sendable {
   /// Clears the value of `has`. Subsequent reads from it will return its default value.
   public mutating func clearHas() {self._has = nil}
 
+  /// The time of the origin's latest write on any node.
   public var newest: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_newest ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_newest = newValue}
@@ -747,7 +748,7 @@ public nonisolated struct ClusterStoreLag: Sendable {
   fileprivate var _newest: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
-/// A quarantined write: a person decides whether it counts.
+/// A write that is held back until an operator accepts or drops it.
 public nonisolated struct ClusterQuarantined: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -770,16 +771,16 @@ public nonisolated struct ClusterQuarantined: Sendable {
 
   public var reason: String = String()
 
-  /// origin/stamp, the stamp in hexadecimal: no other write has it.
+  /// A unique ID: origin/stamp, with the stamp in hexadecimal.
   public var id: String = String()
 
-  /// It is a delete.
+  /// Whether the write deletes the key.
   public var deletes: Bool = false
 
-  /// Bytes of its value.
+  /// The size of the value, in bytes.
   public var size: UInt64 = 0
 
-  /// Who keeps it aside. Of Quarantine alone.
+  /// The nodes that hold the write. Set only by Quarantine.
   public var nodes: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -794,7 +795,7 @@ public nonisolated struct ClusterConvergeRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Unset: ten seconds.
+  /// The timeout. Defaults to ten seconds.
   public var limit: SwiftProtobuf.Google_Protobuf_Duration {
     get {_limit ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_limit = newValue}
@@ -831,10 +832,10 @@ public nonisolated struct ClusterConvergence: Sendable {
 
   public var node: String = String()
 
-  /// reached; behind; dead: it gets it when it comes back; unreachable.
+  /// reached, behind, unreachable, or dead (it will get the writes when it returns).
   public var state: String = String()
 
-  /// Why it is not reached, in words.
+  /// Why the state is not reached.
   public var reason: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -873,7 +874,7 @@ public nonisolated struct ClusterChangeQuarantineRequest: Sendable {
 
   public var change: ClusterChangeQuarantineRequest.Change = .unknown
 
-  /// Each an id, or a key with a quarantined write.
+  /// The IDs or keys of quarantined writes.
   public var writes: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -882,10 +883,10 @@ public nonisolated struct ClusterChangeQuarantineRequest: Sendable {
     public typealias RawValue = Int
     case unknown // = 0
 
-    /// They count: one of the nodes that hold the write writes it again, with a stamp of now.
+    /// Applies the writes: a node that holds them writes them again with the current time.
     case accept // = 1
 
-    /// They do not: no node keeps them any longer.
+    /// Discards the writes on all nodes.
     case drop // = 2
     case UNRECOGNIZED(Int)
 
@@ -928,7 +929,7 @@ public nonisolated struct ClusterChangeQuarantineResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// What is done with.
+  /// The writes that were accepted or dropped.
   public var writes: [ClusterQuarantined] = []
 
   public var nodes: [ClusterNodeOutcome] = []
@@ -952,16 +953,16 @@ public nonisolated struct ClusterScheduleRequest: Sendable {
   public nonisolated enum Change: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
 
-    /// Only reports.
+    /// Changes nothing, and only reports the state.
     case none // = 0
 
-    /// No new replicas.
+    /// Stops placing new replicas on the node.
     case cordon // = 1
 
-    /// As any other node again.
+    /// Allows new replicas again.
     case uncordon // = 2
 
-    /// No new replicas, and those that are there move to other nodes.
+    /// Cordons the node, and moves its replicas to other nodes.
     case drain // = 3
     case UNRECOGNIZED(Int)
 
@@ -1010,7 +1011,7 @@ public nonisolated struct ClusterScheduleResponse: Sendable {
   /// As in Node.
   public var scheduling: String = String()
 
-  /// What the node runs, or should run.
+  /// The replicas that the node runs, or should run.
   public var replicas: [ClusterScheduledReplica] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -1025,16 +1026,16 @@ public nonisolated struct ClusterScheduledReplica: Sendable {
 
   public var id: String = String()
 
-  /// The node that takes it over; empty where none does yet.
+  /// The replica's new node; empty if it has none yet.
   public var target: String = String()
 
-  /// Why it stays, where it does not move by itself.
+  /// Why the replica cannot move automatically.
   public var staysBecause: String = String()
 
-  /// The last report of its new node, or why the replica does not move.
+  /// The latest status from the new node, or why the replica is not moving.
   public var status: String = String()
 
-  /// It belongs to a global service, so a drained node keeps it.
+  /// Whether the replica belongs to a global service, which stays on a drained node.
   public var global: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// The replicated store: bytes under keys in buckets, eventually equal on every node.
+/// The replicated key-value store. Keys are grouped in buckets, and all nodes are eventually consistent.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -137,7 +137,7 @@ public nonisolated struct DatastoreSetRequest: Sendable {
 
   public var value: Data = Data()
 
-  /// Respond when the other live nodes have it too, or after a few seconds.
+  /// Waits until the other live nodes have the write, for up to a few seconds.
   public var sync: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -180,7 +180,7 @@ public nonisolated struct DatastoreGetResponse: Sendable {
 
   public var bucket: String = String()
 
-  /// Without a value if the key does not exist.
+  /// Has no value if the key does not exist.
   public var data: DatastoreKeyValue {
     get {_data ?? DatastoreKeyValue()}
     set {_data = newValue}
@@ -204,7 +204,7 @@ public nonisolated struct DatastoreSearchRequest: Sendable {
 
   public var bucket: String = String()
 
-  /// Of the keys; * and an empty text match all.
+  /// The key prefix. `*` and the empty string match all keys.
   public var prefix: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// The facts that a node gossips about itself, as its metadata: at most 512 bytes.
+/// The metadata that a node gossips about itself, at most 512 bytes.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -32,19 +32,19 @@ public nonisolated struct ElementPeer: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The node's name; not set, as the member that carries this has it already.
+  /// The node's name. Not set, because the enclosing gossip message already has it.
   public var id: String = String()
 
   /// The gRPC address for other nodes, host:port.
   public var address: String = String()
 
-  /// As many as fit, by key.
+  /// The node's labels in key order, as many as fit.
   public var labels: Dictionary<String,String> = [:]
 
-  /// It cannot run containers, and cannot write that into the store: its disk is full.
+  /// The node cannot run containers, and cannot record that in the store because its disk is full.
   public var unfit: Bool = false
 
-  /// In a secured cluster, and always last: the signature of the node's key over its name, its host, and the bytes before.
+  /// In a secured cluster: the node's signature over its name, its host and the preceding bytes. Always the last field.
   public var proof: Data = Data()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

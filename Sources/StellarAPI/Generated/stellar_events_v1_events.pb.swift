@@ -8,8 +8,8 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Messages between programs. They are not stored: only current subscribers receive them. What happened to apps is in
-/// stellar.services.replica.v1.Replicas/Events.
+/// Publish-subscribe messaging between clients. Messages are not stored, so only current subscribers on reachable nodes
+/// receive them. For the event history of apps, use Replicas.Events.
 
 public import SwiftProtobuf
 
@@ -93,7 +93,8 @@ public nonisolated struct EventsSubscribeRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Words separated by dots. * matches one word, > at the end one or more.
+  /// Words separated by dots, such as `shop.orders`. `*` matches one word, and a final `>` matches one or more.
+  /// Subscribe to exactly `stellar.services.events.v1` to get the records that `sctl events -f` shows.
   public var subject: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -106,7 +107,8 @@ public nonisolated struct EventsMessage: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The daemons publish to stellar.services.application.v1 and stellar.services.nameserver.v1.
+  /// The daemons publish created and deleted apps to stellar.services.application.v1, and DNS records that users create
+  /// or delete to stellar.services.nameserver.v1.
   public var subject: String = String()
 
   public var data: SwiftProtobuf.Google_Protobuf_Any {

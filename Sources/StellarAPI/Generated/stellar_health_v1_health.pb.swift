@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// One node's own health.
+/// The health of a single node.
 
 public import SwiftProtobuf
 
@@ -49,7 +49,7 @@ public nonisolated struct HealthNodeHealth: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// uname: sysname and release.
+  /// The kernel's name, from uname(2). os_version is its release.
   public var osName: String = String()
 
   public var osVersion: String = String()
@@ -66,28 +66,30 @@ public nonisolated struct HealthNodeHealth: Sendable {
 
   public var cpus: Int64 = 0
 
-  /// Bytes, from /proc/meminfo: MemTotal, MemFree, MemTotal - MemAvailable.
+  /// MemTotal from /proc/meminfo, in bytes.
   public var memoryTotal: Int64 = 0
 
+  /// MemFree, in bytes.
   public var memoryFree: Int64 = 0
 
+  /// MemTotal minus MemAvailable, in bytes.
   public var memoryUsed: Int64 = 0
 
   public var peers: [HealthPeer] = []
 
-  /// Ours: the current problems of this node, one line each.
+  /// The node's current problems, one line each.
   public var problems: [String] = []
 
-  /// What works, and is likely not meant: one line each.
+  /// Conditions that work but are probably unintended, one line each.
   public var warnings: [String] = []
 
-  /// Hosts that asked this node to join the cluster, and wait for approval.
+  /// The hosts that asked this node to join the cluster, and are waiting for approval.
   public var waiting: [HealthWaitingHost] = []
 
   /// The daemon's version and commit.
   public var version: String = String()
 
-  /// Bytes of the file system that has the data directory.
+  /// The size of the data directory's file system, in bytes.
   public var diskTotal: UInt64 = 0
 
   public var diskFree: UInt64 = 0
@@ -109,7 +111,7 @@ public nonisolated struct HealthWaitingHost: Sendable {
 
   public var name: String = String()
 
-  /// Without a port.
+  /// The host's IP address.
   public var address: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

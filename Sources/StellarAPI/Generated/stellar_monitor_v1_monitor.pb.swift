@@ -205,10 +205,10 @@ public nonisolated struct MonitorAlert: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Such as node_down. Docs/Monitoring.md lists them.
+  /// Such as node_down. Docs/Reference/Metrics.md lists them.
   public var kind: String = String()
 
-  /// The node, app, service, volume or host that it is about.
+  /// The node, app, service, volume or host name that has the problem.
   public var subject: String = String()
 
   /// critical, warning or info.

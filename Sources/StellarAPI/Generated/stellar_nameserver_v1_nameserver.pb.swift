@@ -123,10 +123,10 @@ public nonisolated struct NameserverRecord: Sendable {
   /// Clears the value of `options`. Subsequent reads from it will return its default value.
   public mutating func clearOptions() {self._options = nil}
 
-  /// For how many seconds clients may keep it.
+  /// The time to live, in seconds.
   public var ttl: UInt32 = 0
 
-  /// The same as options, for clients that do not know the types of the original.
+  /// The same as options, for clients that cannot decode the original Stellar's types.
   public var srv: NameserverSRVOptions {
     get {_srv ?? NameserverSRVOptions()}
     set {_srv = newValue}
@@ -254,10 +254,10 @@ public nonisolated struct NameserverAskRequest: Sendable {
 
   public var name: String = String()
 
-  /// A, SRV and others; empty is A.
+  /// The record type, such as A or SRV. Defaults to A.
   public var type: String = String()
 
-  /// Ask as a container of this app; empty: as the host.
+  /// Resolves the name as a container of this app would. Empty resolves it as the host would.
   public var app: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -288,12 +288,12 @@ public nonisolated struct NameserverAskResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// NOERROR, NXDOMAIN and others.
+  /// The response code, such as NOERROR or NXDOMAIN.
   public var code: String = String()
 
   public var answers: [NameserverAnswer] = []
 
-  /// Where the response is from, or why there is none.
+  /// The source of the answer, or why there is none.
   public var explanation: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Subnets of nodes, addresses of containers, routes between hosts.
+/// Node subnets, container IP addresses, routes and published ports.
 
 public import SwiftProtobuf
 
@@ -317,13 +317,13 @@ public nonisolated struct NetworkServicePort: Sendable {
   /// host or mesh
   public var mode: String = String()
 
-  /// The nodes that have the port; none: all.
+  /// The nodes that publish the port; empty for all nodes.
   public var nodes: [String] = []
 
-  /// The running replicas behind it.
+  /// The number of running replicas behind the port.
   public var replicas: UInt32 = 0
 
-  /// Why the called node does not have the port; empty if it does, or should not.
+  /// Why the called node failed to publish the port; empty if there is no problem.
   public var problem: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -352,26 +352,26 @@ public nonisolated struct NetworkOverviewResponse: Sendable {
   /// The network that is divided into one subnet per node.
   public var network: String = String()
 
-  /// "routes" or "vxlan".
+  /// routes, vxlan or wireguard.
   public var overlay: String = String()
 
   public var vxlanID: UInt32 = 0
 
   public var vxlanPort: UInt32 = 0
 
-  /// Largest packet between nodes, in bytes; 0 if only the network card limits it.
+  /// The MTU between nodes, in bytes; 0 if only the network interface limits it.
   public var mtu: UInt32 = 0
 
-  /// By subnet, then those that must yield.
+  /// Sorted by subnet, with disputed claims last.
   public var claims: [NetworkClaim] = []
 
-  /// Routes that people added.
+  /// The static routes that users added.
   public var added: [NetworkRouteState] = []
 
-  /// Why the called node's containers may not start yet; empty if they may.
+  /// Why the called node cannot start containers yet; empty if it can.
   public var waiting: String = String()
 
-  /// Parts of the network that the called node's host uses itself, such as "172.17.0.0/16 (docker0)".
+  /// Overlapping subnets that the called node's host already uses, such as "172.17.0.0/16 (docker0)".
   public var foreign: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -391,10 +391,11 @@ public nonisolated struct NetworkClaim: Sendable {
 
   public var gateway: String = String()
 
-  /// "held", "confirming" (the called node's own, which not all nodes have yet) or "disputed" (must yield).
+  /// held; confirming (the called node's own claim, which has not reached all nodes yet); or disputed (an older claim
+  /// wins).
   public var state: String = String()
 
-  /// Of a disputed one: the node with the older claim.
+  /// For a disputed claim: the node that has the older claim.
   public var holder: String = String()
 
   public var claimed: SwiftProtobuf.Google_Protobuf_Timestamp {
@@ -409,10 +410,10 @@ public nonisolated struct NetworkClaim: Sendable {
   /// The host's address, as the node reports it.
   public var address: String = String()
 
-  /// The overlay that it uses.
+  /// The node's overlay.
   public var overlay: String = String()
 
-  /// The route there from the called node; none to itself, and none while the address is unknown.
+  /// The route from the called node to this subnet. Unset for its own subnet, and while the address is unknown.
   public var route: NetworkRouteState {
     get {_route ?? NetworkRouteState()}
     set {_route = newValue}
@@ -440,7 +441,7 @@ public nonisolated struct NetworkRouteState: Sendable {
 
   public var gateway: String = String()
 
-  /// Why the kernel does not have it; empty if it does.
+  /// Why the route is missing from the kernel; empty if it is installed.
   public var problem: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

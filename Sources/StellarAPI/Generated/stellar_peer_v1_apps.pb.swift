@@ -8,8 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// What the node that takes a command about an app asks of the nodes involved. For the daemons among themselves: no client
-/// needs it, and it may change with any version.
+/// Calls between daemons about apps. The node that receives a command uses them to run it on the nodes involved.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -137,7 +136,7 @@ public nonisolated struct PeerAppResolveResponse: Sendable {
 
   public var digest: String = String()
 
-  /// Why the registry was not asked, or did not answer; empty where it did.
+  /// Why the registry was skipped or did not respond; empty if it responded.
   public var note: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -159,7 +158,7 @@ public nonisolated struct PeerAppPrepareRequest: Sendable {
     // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
     // methods supported on all messages.
 
-    /// The slot that the progress is reported for.
+    /// The replica to report progress for.
     public var slot: String = String()
 
     public var image: String = String()
@@ -214,7 +213,7 @@ public nonisolated struct PeerAppRecord: Sendable {
 
   public var key: String = String()
 
-  /// Absent: the key was deleted.
+  /// Absent if the key was deleted.
   public var value: Data {
     get {_value ?? Data()}
     set {_value = newValue}
@@ -271,7 +270,7 @@ public nonisolated struct PeerAppOutcome: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Slots that do not run, or could not be removed.
+  /// The replicas that are not running, or could not be removed.
   public var failures: [PeerAppFailure] = []
 
   /// Set if the node has a later command than the one it was asked to apply.
@@ -316,14 +315,14 @@ public nonisolated struct PeerAppFailure: Sendable {
 
   public var slot: String = String()
 
-  /// Of gRPC.
+  /// The gRPC status code.
   public var code: Int32 = 0
 
   public var reason: String = String()
 
   public var log: [String] = []
 
-  /// Its process ran: the failure is the program's.
+  /// Whether the process started, which means that the app itself failed.
   public var hasRun_p: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

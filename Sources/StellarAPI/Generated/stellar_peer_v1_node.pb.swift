@@ -8,8 +8,8 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// A node's share of what the cluster's service does on all nodes. For the daemons among themselves: clients call
-/// stellar.services.cluster.v1.Cluster, and this service may change with any version.
+/// The per-node part of cluster-wide calls. Clients use stellar.services.cluster.v1.Cluster; this service may change in
+/// any release.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -57,7 +57,7 @@ public nonisolated struct PeerNodeSecureRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// host:port of the node that admits.
+  /// The host:port of the node that admits this one.
   public var address: String = String()
 
   public var token: String = String()
@@ -74,7 +74,7 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
 
   public var step: PeerNodeChangeAuthorityRequest.Step = .unknown
 
-  /// PEM, both.
+  /// The new CA's certificate. This and its key are in PEM format.
   public var certificate: String = String()
 
   public var key: String = String()
@@ -85,13 +85,13 @@ public nonisolated struct PeerNodeChangeAuthorityRequest: Sendable {
     public typealias RawValue = Int
     case unknown // = 0
 
-    /// Its certificates count, beside those of the old one.
+    /// Trusts both the old and the new CA.
     case accept // = 1
 
-    /// It signs, and the called node gets a new certificate.
+    /// Signs with the new CA, and reissues the node's certificate.
     case use // = 2
 
-    /// Only its certificates count.
+    /// Trusts only the new CA.
     case finish // = 3
     case UNRECOGNIZED(Int)
 
@@ -137,10 +137,10 @@ public nonisolated struct PeerNodeGossipKeysResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The first one encrypts.
+  /// The first key is used for encryption.
   public var keys: [Data] = []
 
-  /// When they were changed, in seconds since 1970; 0 is unknown.
+  /// The time of the last rotation, in seconds since 1970; 0 if unknown.
   public var changed: Int64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -165,10 +165,10 @@ public nonisolated struct PeerNodeLeaseRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The node that asks.
+  /// The requesting node.
   public var node: String = String()
 
-  /// Nanoseconds of its CLOCK_BOOTTIME.
+  /// The requesting node's CLOCK_BOOTTIME, in nanoseconds.
   public var sent: Int64 = 0
 
   public var claims: [PeerNodeLeaseRequest.Claim] = []
@@ -182,7 +182,7 @@ public nonisolated struct PeerNodeLeaseRequest: Sendable {
 
     public var slot: String = String()
 
-    /// For how long no other node gets it; absent gives it back.
+    /// The duration of the lease. Absent to release it.
     public var term: SwiftProtobuf.Google_Protobuf_Duration {
       get {_term ?? SwiftProtobuf.Google_Protobuf_Duration()}
       set {_term = newValue}
@@ -192,7 +192,7 @@ public nonisolated struct PeerNodeLeaseRequest: Sendable {
     /// Clears the value of `term`. Subsequent reads from it will return its default value.
     public mutating func clearTerm() {self._term = nil}
 
-    /// The node has it already.
+    /// Whether the node already holds the lease.
     public var held: Bool = false
 
     public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -210,7 +210,7 @@ public nonisolated struct PeerNodeLeaseResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The slots that are not granted, with the nodes that have them; empty where that is not known.
+  /// The replicas whose leases were refused, each with the current holder, or with an empty string if that is unknown.
   public var refused: Dictionary<String,String> = [:]
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -273,7 +273,7 @@ public nonisolated struct PeerNodeDrainRequest: Sendable {
   /// IP:PORT of each of its HTTP endpoints.
   public var addresses: [String] = []
 
-  /// How long its requests may take to end. Absent: 10 s.
+  /// How long to wait for requests to finish. Defaults to 10 seconds.
   public var timeoutMilliseconds: UInt32 {
     get {_timeoutMilliseconds ?? 0}
     set {_timeoutMilliseconds = newValue}
@@ -377,7 +377,7 @@ public nonisolated struct PeerNodeKeysResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The primary one first; none where gossip is not encrypted.
+  /// The primary key is first. Empty if gossip is not encrypted.
   public var keys: [PeerNodeKeysResponse.Key] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -387,7 +387,7 @@ public nonisolated struct PeerNodeKeysResponse: Sendable {
     // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
     // methods supported on all messages.
 
-    /// The first 8 bytes of its SHA-256, in hexadecimal.
+    /// The first 8 bytes of the key's SHA-256 hash, in hexadecimal.
     public var fingerprint: String = String()
 
     /// 16, 24 or 32 bytes.
@@ -411,7 +411,7 @@ public nonisolated struct PeerNodeChangeKeysRequest: Sendable {
   /// The key itself, which only ADD needs.
   public var key: Data = Data()
 
-  /// Of a key that the called node has.
+  /// The fingerprint of an installed key.
   public var fingerprint: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// How nodes keep their replicated stores the same. For nodes alone: clients have the Datastore.
+/// Replication of the store between daemons. Clients use stellar.services.datastore.v1.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -57,7 +57,7 @@ public nonisolated struct PeerSeenResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Of that node's writes up to this stamp, the answering one has each, or what supersedes it, on its disk.
+  /// The called node has persisted every write of the origin up to this stamp, or a write that supersedes it.
   public var stamp: UInt64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

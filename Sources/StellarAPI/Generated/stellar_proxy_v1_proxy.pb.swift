@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// The proxy of a node.
+/// The HTTP proxy of the called node.
 
 public import SwiftProtobuf
 
@@ -202,7 +202,7 @@ public nonisolated struct ProxyUpstream: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// http://172.16.0.2:8080
+  /// Such as `http://172.16.0.2:8080`.
   public var address: String = String()
 
   public var latency: SwiftProtobuf.Google_Protobuf_Duration {
@@ -214,10 +214,10 @@ public nonisolated struct ProxyUpstream: Sendable {
   /// Clears the value of `latency`. Subsequent reads from it will return its default value.
   public mutating func clearLatency() {self._latency = nil}
 
-  /// "up", or why it is not.
+  /// "up", or the reason why the replica is down.
   public var status: String = String()
 
-  /// Under way through the called node's proxy.
+  /// The number of requests in flight through the called node's proxy.
   public var requests: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -276,10 +276,10 @@ public nonisolated struct ProxyCertificate: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The name that a client asked for: below a wildcard host there are several.
+  /// The requested host name. A wildcard endpoint can have several certificates.
   public var host: String = String()
 
-  /// CN=R11,O=Let's Encrypt,C=US; empty while there is no certificate.
+  /// Such as `CN=R11,O=Let's Encrypt,C=US`; empty if there is no certificate yet.
   public var issuer: String = String()
 
   public var expiresAt: SwiftProtobuf.Google_Protobuf_Timestamp {
@@ -322,7 +322,7 @@ public nonisolated struct ProxyStatusResponse: Sendable {
   /// unused, running or failed.
   public var state: String = String()
 
-  /// Why it does not run; of one that runs, what is wrong with it.
+  /// Why the proxy is not running, or a problem with the running proxy.
   public var reason: String = String()
 
   public var pid: Int32 = 0
@@ -352,7 +352,7 @@ public nonisolated struct ProxyHost: Sendable {
 
   public var tls: Bool = false
 
-  /// Those that take requests.
+  /// The number of replicas that get requests.
   public var replicas: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -8,8 +8,8 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// What happens inside replicas: what they print, commands beside them, connections to them. Any node takes these calls, and passes
-/// them on to the nodes of the replicas.
+/// Logs, commands, port forwarding and resource usage of replicas. Any node accepts these calls, and forwards them to
+/// the replicas' nodes.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -33,7 +33,7 @@ public nonisolated struct ReplicaUsageRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// As in LogsRequest; none is all.
+  /// As in LogsRequest; empty for all replicas.
   public var names: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -48,7 +48,7 @@ public nonisolated struct ReplicaUsageResponse: Sendable {
 
   public var replicas: [ReplicaUsage] = []
 
-  /// Nodes that did not say, each with the reason.
+  /// The nodes that did not respond, each with the reason.
   public var missing: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -66,26 +66,28 @@ public nonisolated struct ReplicaUsage: Sendable {
 
   public var node: String = String()
 
-  /// When it was measured, by a clock of the node that only goes forward, in nanoseconds.
+  /// The time of the measurement on the node's monotonic clock, in nanoseconds.
   public var time: UInt64 = 0
 
   /// CPU time since the start of the container, in nanoseconds.
   public var cpu: UInt64 = 0
 
-  /// Bytes. No limit is 0.
+  /// In bytes.
   public var memory: UInt64 = 0
 
+  /// In bytes; 0 if there is no limit.
   public var memoryLimit: UInt64 = 0
 
   /// Processes and threads.
   public var processes: UInt64 = 0
 
-  /// Bytes of its network since its start.
+  /// Network bytes received since the container started.
   public var received: UInt64 = 0
 
+  /// Network bytes sent since the container started.
   public var sent: UInt64 = 0
 
-  /// How often its node has started it again.
+  /// The number of restarts on this node.
   public var restarts: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -98,13 +100,13 @@ public nonisolated struct ReplicaLogsRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Each app, app.service or app.service.replica
+  /// Each is app, app.service or app.service.replica.
   public var names: [String] = []
 
-  /// Only the replicas of this node; empty is all nodes.
+  /// Only the replicas on this node; empty for all nodes.
   public var node: String = String()
 
-  /// Absent: from the beginning.
+  /// Omits lines before this time.
   public var since: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_since ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_since = newValue}
@@ -114,7 +116,7 @@ public nonisolated struct ReplicaLogsRequest: Sendable {
   /// Clears the value of `since`. Subsequent reads from it will return its default value.
   public mutating func clearSince() {self._since = nil}
 
-  /// Absent: to the end.
+  /// Omits lines after this time.
   public var until: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_until ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_until = newValue}
@@ -124,7 +126,7 @@ public nonisolated struct ReplicaLogsRequest: Sendable {
   /// Clears the value of `until`. Subsequent reads from it will return its default value.
   public mutating func clearUntil() {self._until = nil}
 
-  /// So many of the last lines of each replica; absent is all.
+  /// The number of most recent lines of each replica; absent for all lines.
   public var last: UInt32 {
     get {_last ?? 0}
     set {_last = newValue}
@@ -134,7 +136,7 @@ public nonisolated struct ReplicaLogsRequest: Sendable {
   /// Clears the value of `last`. Subsequent reads from it will return its default value.
   public mutating func clearLast() {self._last = nil}
 
-  /// Goes on with what is printed from now on.
+  /// Keeps streaming new lines.
   public var follow: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -151,13 +153,13 @@ public nonisolated struct ReplicaLogsResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// In the order of their times; of those that are printed from now on, in the order of their arrival.
+  /// Past records are sorted by time. Live records are in order of arrival.
   public var records: [ReplicaLogRecord] = []
 
-  /// What is printed from now on follows.
+  /// Marks the end of the past records; the following ones are live.
   public var live: Bool = false
 
-  /// Something is missing: a node does not respond.
+  /// Why some output is missing, such as an unreachable node.
   public var warning: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -176,7 +178,7 @@ public nonisolated struct ReplicaLogRecord: Sendable {
 
   public var node: String = String()
 
-  /// Absent where the log does not say it.
+  /// Absent if the log has no timestamp.
   public var time: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_time ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_time = newValue}
@@ -186,13 +188,13 @@ public nonisolated struct ReplicaLogRecord: Sendable {
   /// Clears the value of `time`. Subsequent reads from it will return its default value.
   public mutating func clearTime() {self._time = nil}
 
-  /// Standard error.
+  /// Whether the line was written to standard error.
   public var error: Bool = false
 
-  /// The line goes on in the next record of this stream.
+  /// Whether the line continues in the next record of the same stream.
   public var partial: Bool = false
 
-  /// Without the line end. Any bytes.
+  /// The text, without the newline. It may not be valid UTF-8.
   public var text: Data = Data()
 
   /// When the process that printed it started; absent if that is not known.
@@ -233,15 +235,15 @@ public nonisolated struct ReplicaExecStart: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// A replica, or a service or app: then one of its replicas that run.
+  /// A replica. A service or an app selects one of its running replicas.
   public var name: String = String()
 
-  /// Only a replica of this node; empty is any.
+  /// Only a replica on this node; empty for any node.
   public var node: String = String()
 
   public var command: [String] = []
 
-  /// Present: the command gets a terminal of this size.
+  /// If set, the command gets a terminal of this size.
   public var terminal: ReplicaTerminalSize {
     get {_terminal ?? ReplicaTerminalSize()}
     set {_terminal = newValue}
@@ -251,23 +253,23 @@ public nonisolated struct ReplicaExecStart: Sendable {
   /// Clears the value of `terminal`. Subsequent reads from it will return its default value.
   public mutating func clearTerminal() {self._terminal = nil}
 
-  /// NAME, UID or UID:GID; empty is the user of the replica.
+  /// NAME, UID or UID:GID. Defaults to the replica's user.
   public var user: String = String()
 
-  /// Empty is that of the replica.
+  /// Defaults to the replica's working directory.
   public var workdir: String = String()
 
-  /// NAME=VALUE, in addition to those of the replica.
+  /// Additional environment variables, as NAME=VALUE.
   public var env: [String] = []
 
   /// Whether requests with standard input follow.
   public var input: Bool = false
 
-  /// In a container of its own, which is removed at its end: with the image, environment, volumes and network of the replica's service.
-  /// Without a command, it runs that of the service.
+  /// Runs the command in a temporary container with the service's image, environment, volumes and network. Without a
+  /// command, runs the service's own.
   public var separate: Bool = false
 
-  /// Runs the command in a new container of this image; the name is empty.
+  /// Runs the command in a temporary container of this image. Leave name empty.
   public var image: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -300,7 +302,7 @@ public nonisolated struct ReplicaExecRequest: Sendable {
     set {content = .input(newValue)}
   }
 
-  /// Standard input is over.
+  /// Closes standard input.
   public var end: Bool {
     get {
       if case .end(let v)? = content {return v}
@@ -317,7 +319,7 @@ public nonisolated struct ReplicaExecRequest: Sendable {
     set {content = .size(newValue)}
   }
 
-  /// To the command, by its number.
+  /// The number of a signal to send to the command.
   public var signal: UInt32 {
     get {
       if case .signal(let v)? = content {return v}
@@ -331,10 +333,10 @@ public nonisolated struct ReplicaExecRequest: Sendable {
   public nonisolated enum OneOf_Content: Equatable, Sendable {
     case start(ReplicaExecStart)
     case input(Data)
-    /// Standard input is over.
+    /// Closes standard input.
     case end(Bool)
     case size(ReplicaTerminalSize)
-    /// To the command, by its number.
+    /// The number of a signal to send to the command.
     case signal(UInt32)
 
   }
@@ -358,7 +360,7 @@ public nonisolated struct ReplicaExecResponse: Sendable {
     set {content = .replica(newValue)}
   }
 
-  /// With a terminal, also what goes to standard error.
+  /// Standard output. With a terminal, it includes standard error.
   public var output: Data {
     get {
       if case .output(let v)? = content {return v}
@@ -384,7 +386,7 @@ public nonisolated struct ReplicaExecResponse: Sendable {
     set {content = .status(newValue)}
   }
 
-  /// Progress, for people: `pulling busybox`.
+  /// A progress message, such as `pulling busybox`.
   public var notice: String {
     get {
       if case .notice(let v)? = content {return v}
@@ -393,7 +395,7 @@ public nonisolated struct ReplicaExecResponse: Sendable {
     set {content = .notice(newValue)}
   }
 
-  /// The node of the replica; set together with it.
+  /// The replica's node. Set together with replica.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -401,12 +403,12 @@ public nonisolated struct ReplicaExecResponse: Sendable {
   public nonisolated enum OneOf_Content: Equatable, Sendable {
     /// The replica in which the command runs, as the first response.
     case replica(String)
-    /// With a terminal, also what goes to standard error.
+    /// Standard output. With a terminal, it includes standard error.
     case output(Data)
     case error(Data)
     /// The exit status of the command, as the last response.
     case status(UInt32)
-    /// Progress, for people: `pulling busybox`.
+    /// A progress message, such as `pulling busybox`.
     case notice(String)
 
   }
@@ -472,7 +474,7 @@ public nonisolated struct ReplicaForwardResponse: Sendable {
 
   public var content: ReplicaForwardResponse.OneOf_Content? = nil
 
-  /// The replica that is connected, as the first response.
+  /// The connected replica, as the first response.
   public var replica: String {
     get {
       if case .replica(let v)? = content {return v}
@@ -492,7 +494,7 @@ public nonisolated struct ReplicaForwardResponse: Sendable {
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum OneOf_Content: Equatable, Sendable {
-    /// The replica that is connected, as the first response.
+    /// The connected replica, as the first response.
     case replica(String)
     case data(Data)
 

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// One node's containers and images, and the description of a service that every other package shares.
+/// The containers and images of the called node.
 
 public import SwiftProtobuf
 
@@ -481,14 +481,14 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
     set {_uniqueStorage()._restarts = newValue}
   }
 
-  /// Why it is not running, as a text.
+  /// Why the replica is not running.
   public var reason: String {
     get {_storage._reason}
     set {_uniqueStorage()._reason = newValue}
   }
 
-  /// alive, suspect, dead, left, unknown: the state of the replica's node, as the called node knows it. The other fields
-  /// are that node's last report; gossip does not know an `unknown` node (any more).
+  /// The status of the replica's node, as the called node sees it: alive, suspect, dead, left, or unknown if it is not a
+  /// gossip member. The other fields are from that node's last report.
   public var nodeStatus: String {
     get {_storage._nodeStatus}
     set {_uniqueStorage()._nodeStatus = newValue}
@@ -503,31 +503,31 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   /// Clears the value of `nodeLastSeen`. Subsequent reads from it will return its default value.
   public mutating func clearNodeLastSeen() {_uniqueStorage()._nodeLastSeen = nil}
 
-  /// starting, healthy, unhealthy; empty where nothing checks it.
+  /// starting, healthy or unhealthy; empty if the replica has no check.
   public var health: String {
     get {_storage._health}
     set {_uniqueStorage()._health = newValue}
   }
 
-  /// What the last check that failed said.
+  /// The output of the last failed check.
   public var healthReason: String {
     get {_storage._healthReason}
     set {_uniqueStorage()._healthReason = newValue}
   }
 
-  /// It still has the form from before a change of its app.
+  /// Whether the replica still runs the previous version of its app.
   public var former: Bool {
     get {_storage._former}
     set {_uniqueStorage()._former = newValue}
   }
 
-  /// The node that it was moved from; empty where it was not, or where that is over.
+  /// The node that the replica was moved from; empty if it was not moved, or the move is complete.
   public var movedFrom: String {
     get {_storage._movedFrom}
     set {_uniqueStorage()._movedFrom = newValue}
   }
 
-  /// Why: lost, drained, rebalanced.
+  /// The reason for the move: lost, drained or rebalanced.
   public var movedBecause: String {
     get {_storage._movedBecause}
     set {_uniqueStorage()._movedBecause = newValue}
@@ -666,7 +666,7 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   /// Clears the value of `status`. Subsequent reads from it will return its default value.
   public mutating func clearStatus() {_uniqueStorage()._status = nil}
 
-  /// The digest that the image's name had when the app was created or changed: what all replicas run.
+  /// The digest that the image's tag resolved to at the last deploy. All replicas run this digest.
   public var imageDigest: String {
     get {_storage._imageDigest}
     set {_uniqueStorage()._imageDigest = newValue}

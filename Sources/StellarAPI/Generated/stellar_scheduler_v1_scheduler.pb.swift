@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Placement as a pure function: the nodes that would run a service.
+/// Computes the placement of a service without deploying it.
 
 public import SwiftProtobuf
 

@@ -1,4 +1,4 @@
-// What the messages of the Access service look like as JSON.
+// The JSON output for the Access service.
 
 extension AccessStatusResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {

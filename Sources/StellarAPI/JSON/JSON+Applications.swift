@@ -1,6 +1,6 @@
 package import StellarCore
 
-// What apps and their containers look like as JSON.
+// The JSON output for apps and their replicas.
 
 extension ApplicationApp: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
@@ -12,13 +12,13 @@ extension ApplicationApp: JSONMessage {
         ]
     }
 
-    /// What was asked for, as `apps create` reads it; the services above are the containers that came of it.
+    /// The app's spec as an app file. In contrast, `services` lists the replicas that were created from it.
     package var definitionInFileForm: JSONNode? {
         definition.decodedSpec.map(AppFile.node(of:))
     }
 }
 
-/// Labels as an object, which the API has as a list of `key=value`.
+/// Prints the API's list of `key=value` labels as a JSON object.
 struct LabelObject: JSONValue {
     var labels: [String]
 
@@ -72,7 +72,7 @@ extension ApplicationDowntime: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> { ["name": name, "reason": reason] }
 }
 
-/// A container. What else its service has is in the definition of the app.
+/// A replica. The rest of its service's settings are in the app's `definition`.
 extension RuntimeService: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
         [
@@ -94,7 +94,7 @@ extension RuntimeEndpoint: JSONMessage {
 }
 
 extension RuntimeProtocol {
-    /// As text, which the app file takes: its numbers are not those of the enum.
+    /// The protocol's name, as used in app files.
     package var text: String {
         switch self {
         case .tcp: "tcp"

@@ -1,4 +1,4 @@
-// What the messages of the Cluster service look like as JSON.
+// The JSON output for the Cluster service.
 
 extension ClusterNode: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {
@@ -73,7 +73,7 @@ extension ClusterStoreStatus: JSONMessage {
     }
 }
 
-/// A stamp has 64 bits, more than the numbers of most programs that read JSON.
+/// The stamp is printed as a string, because most JSON parsers cannot represent 64-bit integers exactly.
 extension ClusterStoreSeen: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> { ["origin": origin, "stamp": "\(stamp)"] }
 }

@@ -1,6 +1,6 @@
 package import StellarCore
 
-// What containers, images, names and the proxy look like as JSON.
+// The JSON output for containers, node health, DNS records and the proxy.
 
 extension RuntimeContainer: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {

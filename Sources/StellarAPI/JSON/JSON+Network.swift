@@ -1,4 +1,4 @@
-// What the messages of the Network service look like as JSON.
+// The JSON output for the Network service.
 
 extension NetworkOverviewResponse: JSONMessage {
     package var members: KeyValuePairs<String, any JSONValue> {

@@ -2,17 +2,17 @@ package import StellarCore
 import StellarPlatform
 package import SwiftProtobuf
 
-/// What `--output json` can print, by the rules of `Docs/JSON.md`.
+/// A value that `--output json` can print. See `Docs/Guides/Scripting.md`.
 ///
-/// SwiftProtobuf's own JSON is not it: that leaves out a number that is 0 and an empty list, so that a program must know the
-/// default values.
+/// SwiftProtobuf's JSON encoding is not used, because it omits zeros and empty lists, which would force scripts to know
+/// the default values.
 package protocol JSONValue {
     var json: JSONNode.Value { get }
-    /// The member is left out.
+    /// Whether to omit the value from its enclosing object.
     var isAbsent: Bool { get }
 }
 
-/// An object, with the names of the API's messages in their order.
+/// A JSON object whose members follow the names and order of an API message's fields.
 package protocol JSONMessage: JSONValue {
     var members: KeyValuePairs<String, any JSONValue> { get }
 }
@@ -24,9 +24,9 @@ extension JSONMessage {
 
     package var isAbsent: Bool { false }
 
-    /// RFC 8259, one member per line.
+    /// Serializes the object as JSON, with one member per line.
     ///
-    /// - Parameter indent: spaces per level; the original's `inspect` has one.
+    /// - Parameter indent: The number of spaces per level. The original Stellar's `inspect` uses one.
     package func jsonText(indent: Int = 2) -> String { JSONNode(json).text(indent: indent) }
 }
 
@@ -73,7 +73,7 @@ extension Array: JSONValue where Element: JSONValue {
     package var isAbsent: Bool { false }
 }
 
-/// By key.
+/// Printed as an object, sorted by key.
 extension [String: String]: JSONValue {
     package var json: JSONNode.Value {
         .object(sorted { $0.key < $1.key }.map { .init($0.key, JSONNode($0.value.json)) })
@@ -88,13 +88,13 @@ extension Optional: JSONValue where Wrapped: JSONValue {
 
 /// RFC 3339, in UTC.
 extension Google_Protobuf_Timestamp: JSONValue {
-    /// protobuf's JSON mapping of a timestamp is that form in quotes; it fails outside the years 1 to 9999.
+    /// The timestamp in RFC 3339 format, or an empty string if it is outside the years 1 to 9999.
     package var text: String { (try? jsonString())?.filter { $0 != "\"" } ?? "" }
     package var json: JSONNode.Value { .string(text) }
     package var isAbsent: Bool { false }
 }
 
-/// As a Go duration, which the app file takes: `1.5s`.
+/// Printed in Go's syntax, as in app files: `1.5s`.
 extension Google_Protobuf_Duration: JSONValue {
     package var json: JSONNode.Value { .string(GoDuration.format(duration)) }
     package var isAbsent: Bool { false }

@@ -1,23 +1,23 @@
 import NIOCore
 import StellarRPC
 
-/// Which messages the API's requests have in them, from the descriptors of ``StellarAPIDescriptors``.
+/// The structure of the API's request messages, read from ``StellarAPIDescriptors``.
 struct APISchema: Sendable {
     struct Field: Sendable {
         var name: String
-        /// The full name of its message; nil for any other field.
+        /// The fully qualified name of the field's message type, or `nil` for a scalar field.
         var type: String?
         var isRepeated: Bool
     }
 
     static let shared = APISchema(StellarAPIDescriptors.files)
 
-    /// The fields by number, by the message's full name.
+    /// The fields of each message, by fully qualified message name and field number.
     private(set) var messages: [String: [Int: Field]] = [:]
-    /// The full name of the request, by the path of the method.
+    /// The fully qualified name of each method's request type, by method path.
     private(set) var requests: [String: String] = [:]
 
-    /// - Parameter files: serialized FileDescriptorProtos. One that cannot be decoded has no messages.
+    /// - Parameter files: Serialized `FileDescriptorProto` messages. Decoding errors are ignored.
     init(_ files: [[UInt8]]) {
         for file in files { try? add(ByteBuffer(bytes: file)) }
     }

@@ -2,35 +2,42 @@ public import NIOCore
 public import StellarRPC
 import SwiftProtobuf
 
-/// Checks an encoded request before it is decoded.
+/// Validates a serialized request before it is decoded, to bound its memory use.
 ///
-/// Two bytes can stand for a message that takes a kilobyte of memory. So a request has a limit of fields, also where it is far
-/// below the limit of bytes. Durations and times are checked here, too: no handler has to expect any beyond protobuf's ranges.
+/// Two bytes on the wire can decode to a message that takes a kilobyte of memory, so a size limit is not enough. This
+/// check also limits the number of fields, repetitions and nesting levels. It rejects durations and timestamps outside
+/// protobuf's ranges, so that handlers do not have to.
 public struct RequestCheck: RPCRequestCheck {
-    /// Fields of a request and of all messages in it. An app of a hundred services has some thousands. The largest message
-    /// that can repeat, a service, takes about a kilobyte.
+    /// The limit on the total number of fields in a request, including nested messages. A request must have fewer.
+    ///
+    /// An app with a hundred services has a few thousand fields.
     public static let maximumFields = 20_000
-    /// Messages in one field of one message. App files have at most a thousand entries in a list; those who have a few more get the
-    /// error of the app file.
+    /// The maximum number of messages in one repeated field.
+    ///
+    /// This is slightly above the app file's limit of 1000, so that a list that is a little too long gets the more
+    /// helpful validation error.
     public static let maximumRepetitions = 1100
-    /// Messages inside of each other. The API has six levels, but an Any can hold any message, also the one that it is in.
+    /// The maximum nesting depth. The API needs six levels, but `Any` fields can nest without bound.
     public static let maximumDepth = 32
 
     private let schema: APISchema
 
+    /// Creates a check for the methods of the Stellar API.
     public init() { schema = .shared }
 
     /// A message in the request.
     private struct Part {
         var bytes: ByteBuffer
         var type: String
-        /// `services[0].stop_grace_period`; empty for the request itself.
+        /// The field path, such as `services[0].stop_grace_period`. It is empty for the request itself.
         var path: String
         var depth = 0
     }
 
-    /// - Returns: the number of fields.
-    /// - Throws: `invalidArgument`, naming the field.
+    /// Validates a serialized request. Requests for unknown methods are not checked.
+    ///
+    /// - Returns: The total number of fields in the request, or 0 if the method is unknown.
+    /// - Throws: `RPCError` with the code `invalidArgument` if the request is malformed or exceeds a limit.
     @discardableResult
     public func check(_ request: ByteBuffer, of method: RPCMethod) throws(RPCError) -> Int {
         guard let type = schema.requests[method.path] else { return 0 }
@@ -45,7 +52,7 @@ public struct RequestCheck: RPCRequestCheck {
                 fields = try Self.fields(part.bytes, limit: Self.maximumFields - count)
             } catch {
                 let what = part.path.isEmpty ? "the request" : part.path
-                throw RPCError(.invalidArgument, "\(what): it cannot be decoded: \(error)")
+                throw RPCError(.invalidArgument, "cannot decode \(what): \(error)")
             }
             count += fields.count
             guard count < Self.maximumFields else {
@@ -79,7 +86,7 @@ public struct RequestCheck: RPCRequestCheck {
             if member.isRepeated {
                 let count = counts[field.number, default: 0]
                 guard count < Self.maximumRepetitions else {
-                    throw RPCError(.invalidArgument, "\(name): it has more than \(Self.maximumRepetitions) entries")
+                    throw RPCError(.invalidArgument, "\(name): has more than \(Self.maximumRepetitions) entries")
                 }
                 name += "[\(count)]"
                 counts[field.number] = count + 1
@@ -89,7 +96,8 @@ public struct RequestCheck: RPCRequestCheck {
         return parts
     }
 
-    /// The message in an Any: `type_url` 1, `value` 2. nil for an unknown type: some values of the original are JSON.
+    /// Unpacks an `Any` (`type_url` is field 1, `value` is 2). Returns `nil` for an unknown type, because the original
+    /// Stellar stores JSON in some of them.
     private func content(_ part: Part, _ fields: [ProtobufReader.Field]) -> Part? {
         guard let url = try? fields.last(where: { $0.number == 1 })?.string(),
             let bytes = try? fields.last(where: { $0.number == 2 })?.bytes()
@@ -99,7 +107,7 @@ public struct RequestCheck: RPCRequestCheck {
             ? nil : Part(bytes: bytes, type: type, path: part.path, depth: part.depth + 1)
     }
 
-    /// `seconds` 1 and `nanos` 2 of google/protobuf/duration.proto and timestamp.proto.
+    /// Checks the range of a `Duration` or a `Timestamp` (`seconds` is field 1, `nanos` is 2).
     private func check(_ part: Part, _ fields: [ProtobufReader.Field]) throws(RPCError) {
         let (seconds, nanoseconds): (ClosedRange<Int64>, ClosedRange<Int64>)
         let words: String
@@ -107,13 +115,13 @@ public struct RequestCheck: RPCRequestCheck {
         case "google.protobuf.Duration":
             let longest = Google_Protobuf_Duration.maximumSeconds
             (seconds, nanoseconds) = (-longest...longest, -999_999_999...999_999_999)
-            words = "is no duration; one has at most \(longest) seconds and 999999999 nanoseconds, both of one sign"
+            words = "invalid duration: use at most \(longest) seconds and 999999999 nanoseconds, with the same sign"
         case "google.protobuf.Timestamp":
             (seconds, nanoseconds) = (-62_135_596_800...253_402_300_799, 0...999_999_999)
-            words = "is no time; one is in the years 1 to 9999, with at most 999999999 nanoseconds"
+            words = "invalid timestamp: use a time in the years 1 to 9999, with 0 to 999999999 nanoseconds"
         default: return
         }
-        // Of a repeated field the last value counts.
+        // If a field occurs more than once, protobuf uses the last value.
         func value(_ number: Int) -> Int64 {
             for field in fields.reversed() where field.number == number {
                 if case .varint(let value) = field.value { return Int64(bitPattern: value) }

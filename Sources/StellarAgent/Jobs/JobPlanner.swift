@@ -36,7 +36,7 @@ struct JobPlanner {
 
     /// Why this node cannot start a scheduled or manual run of a job now; nil if it can.
     func obstacle(to job: ContainerID) -> String? {
-        if desired.assignment[job] != node { return "it is not on node \(node) any more" }
+        if desired.assignment[job] != node { return "it is no longer assigned to node \(node)" }
         if desired.rollout?.stages[job.service] != nil { return "its deploy has not finished" }
         return activeRun(of: job.service).map { "run \($0.number) is still in progress on \($0.node)" }
     }

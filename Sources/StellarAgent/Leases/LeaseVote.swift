@@ -20,13 +20,13 @@ struct LeaseVote: Sendable {
 
     /// Explains to the user why the lease was not granted.
     func objection(to slot: ContainerID) -> String {
-        let rule = "it runs on one node at most (availability: once)"
+        let rule = "it may run on only one node (availability: once)"
         guard isQuorate else {
-            return "\(rule), and only \(present) of \(nodes.count) nodes respond; it starts when most of them do"
+            return "\(rule), and only \(present) of \(nodes.count) nodes are reachable; it needs a majority to start"
         }
         guard let holder = responses.values.compactMap({ $0[slot] }).filter({ !$0.isEmpty }).max() else {
-            return "\(rule), and some nodes have just started and do not know yet whether another one runs it"
+            return "\(rule), and recently started nodes cannot confirm yet that it is not running elsewhere"
         }
-        return "\(rule), and may still run on \(holder)"
+        return "\(rule), and may still be running on \(holder)"
     }
 }

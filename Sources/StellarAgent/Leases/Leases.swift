@@ -100,7 +100,7 @@ package actor Leases {
     /// - Throws: Unavailable if the lease has expired.
     package func check(_ slot: ContainerID) throws {
         guard let lease = leases[slot], clock.monotonic - lease.confirmed < lease.term / 2 else {
-            throw Cause(.unavailable, "\(slot) may run on one node only, and its lease ended before it started")
+            throw Cause(.unavailable, "\(slot) may run on only one node, and its lease expired before it started")
         }
     }
 

@@ -52,12 +52,14 @@ extension Reconciler {
         let id = loss.slot
         guard machines[id] != nil else { return }
         logger.warning(
-            "most nodes cannot be reached: a replica that may run once stops here",
+            "cannot reach a majority of nodes; stopping a replica that has availability: once",
             metadata: ["slot": "\(id)"]
         )
         // Request a normal stop only if the replica is still assigned to this node. In either case, kill the process at the
         // deadline: a replica that is already being removed could otherwise keep running after its lease expires.
-        if machines[id]?.desired != nil { send(id) { $0.requestStop(because: "most nodes could not be reached") } }
+        if machines[id]?.desired != nil {
+            send(id) { $0.requestStop(because: "its node could not reach a majority of the cluster") }
+        }
         machines[id]?.withdrawn = nil
         queue.submit { [weak self, runner, leases, clock] in
             guard (try? await clock.sleep(until: loss.deadline)) != nil, await !leases.has(id), self != nil else {

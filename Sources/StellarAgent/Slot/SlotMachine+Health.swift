@@ -99,7 +99,7 @@ extension SlotMachine {
         var tracker = tracker ?? RestartTracker(policy: policy)
         switch tracker.exited(.init(status: Self.unknownStatus), at: now.instant) {
         case .leave(let why):
-            checks?.note = "it is not restarted: \(why)"
+            checks?.note = "it will not be restarted: \(why)"
             status.healthReason = checks?.reason ?? ""
             return []
         case .restart(let moment):

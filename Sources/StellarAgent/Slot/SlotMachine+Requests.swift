@@ -138,7 +138,7 @@ extension SlotMachine {
         return effects
     }
 
-    static let unknownExit = "and its exit status is not known"
+    static let unknownExit = "with an unknown status"
 
     /// Returns true, and marks the replica as ended, if its process exited before this daemon started and the restart policy
     /// forbids a restart.
@@ -150,7 +150,7 @@ extension SlotMachine {
     ) -> Bool {
         guard let task = container.task else {
             guard slot.service.restart.condition == .never else { return false }
-            show(.stopped, "it has ended; its exit status is not known", isOver: true)
+            show(.stopped, "exited with an unknown status", isOver: true)
             state = .idle(.ended)
             return true
         }
@@ -158,7 +158,7 @@ extension SlotMachine {
         guard case .leave(let why) = tracker.exited(.init(status: task.exitStatus), at: now.instant) else {
             return false
         }
-        let reason = "it ended \(ending?.words ?? Self.unknownExit); \(why)"
+        let reason = "exited \(ending?.words ?? Self.unknownExit); \(why)"
         show(task.exitStatus == 0 ? .stopped : .failed, reason, isOver: true)
         state = .idle(.ended)
         return true
@@ -226,7 +226,7 @@ extension SlotMachine {
         var effects: [SlotEffect] = [.withdraw]
         endChecks()
         guard let policy = desired?.slot.service.restart else { return (.waiting, effects) }
-        let reason = "it ended \(ending.words)"
+        let reason = "exited \(ending.words)"
         var tracker = tracker ?? RestartTracker(policy: policy)
         // An unknown exit status counts as a failure.
         let decision = tracker.exited(.init(status: ending.status ?? Self.unknownStatus), at: now.instant)

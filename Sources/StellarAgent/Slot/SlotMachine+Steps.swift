@@ -107,7 +107,7 @@ extension SlotMachine {
             journal = nil
             return undone(failure, run, activity)
         default:
-            assertionFailure("\(id): \(result) is no result of \(step)")
+            assertionFailure("\(id): \(result) is not a valid result of \(step)")
             return []
         }
     }
@@ -154,7 +154,7 @@ extension SlotMachine {
         case (.removing(let delay), .failed(let failure)), (.finishing(let delay), .failed(let failure)):
             return notRemoved(failure, activity, after: delay, now)
         default:
-            assertionFailure("\(id): \(result) is no result of \(step)")
+            assertionFailure("\(id): \(result) is not a valid result of \(step)")
             return []
         }
     }
@@ -256,7 +256,7 @@ extension SlotMachine {
         tracker.started(at: now.instant - .seconds(didOverflow ? 0 : min(max(age, 0), Self.longestAge)))
         self.tracker = tracker
         (status.restarts, status.restartsInARow) = (tracker.restarts, tracker.restartsInARow)
-        if running.isDone { show(.stopped, "it has done its work", isOver: true) } else { show(.running) }
+        if running.isDone { show(.stopped, "completed successfully", isOver: true) } else { show(.running) }
         (status.address, status.pid, status.startedAt) = (running.address, running.pid, since)
         let reported = isAdopted ? report(activity.tokens, .running) : []
         guard !running.isDone else { return reported + end(.ended, run, activity, nil) }

@@ -211,7 +211,7 @@ package struct SlotRunner: Sendable {
         throw SlotFailure(
             id: slot.id,
             code: .aborted,
-            reason: "its process ended at once, \(describe(status, slot.id))",
+            reason: "exited immediately \(describe(status, slot.id))",
             log: log,
             hasRun: true,
             exitStatus: status
@@ -235,9 +235,9 @@ package struct SlotRunner: Sendable {
     /// Describes a process exit for the user. The text blames memory only if the kernel recorded an OOM kill (`outOfMemory`),
     /// because the exit status alone does not say who sent a SIGKILL.
     static func describe(_ status: UInt32?, outOfMemory: Bool = false) -> String {
-        let cause = "out of memory: the kernel killed it, or a process of it; raise resources.memory if there is more"
+        let cause = "out of memory: the kernel killed one of its processes; consider raising resources.memory"
         switch status {
-        case nil: return "and its exit status is not known"
+        case nil: return "with an unknown status"
         case let status? where outOfMemory && status != 0: return "with status \(status) (\(cause))"
         case let status? where status > 128 && status < 193: return "with status \(status) (signal \(status - 128))"
         case let status?: return "with status \(status)"

@@ -89,7 +89,8 @@ struct LocalVolumes: Sendable {
         guard own.role == .copy, own.claim.id == incoming.claim.id, own.sequence < incoming.sequence else {
             throw Cause(
                 .failedPrecondition,
-                "\(node) has data of volume \(volume) that the primary may lack. To save it: sctl volumes backup \(volume) --node "
+                "\(node) has data for volume \(volume) that the primary may lack. "
+                    + "To save it: sctl volumes backup \(volume) --node "
                     + "\(node). Then delete it and try again: sctl volumes delete \(volume) --node \(node)"
             )
         }

@@ -31,7 +31,7 @@ extension VolumeKeeper {
         case .reset: try await install(.empty, as: blank, &local)
         case .undelete(let id):
             guard let item = try await disk.trashed().first(where: { $0.id == id && $0.status.volume == volume }) else {
-                throw Cause(.notFound, "the trash of \(node) has no item \(id) (see: sctl volumes list --trash)")
+                throw Cause(.notFound, "item \(id) not found in the trash on \(node) (see: sctl volumes list --trash)")
             }
             try item.status.checkAccess(by: Requester.current)
             try await install(.trash(item: id), as: item.status.asPrimary(blank.claim), &local)
@@ -152,7 +152,7 @@ extension VolumeKeeper {
     }
 
     private func noData(_ volume: VolumeID) -> Cause {
-        Cause(.notFound, "\(node) has no data of volume \(volume) (see: sctl volumes list)")
+        Cause(.notFound, "\(node) has no data for volume \(volume) (see: sctl volumes list)")
     }
 
     // MARK: Receiving copies

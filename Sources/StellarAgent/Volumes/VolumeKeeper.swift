@@ -121,13 +121,14 @@ package actor VolumeKeeper {
         guard let home = report.primary?.node, home != node else {
             return VolumeUnavailable(
                 message:
-                    "\(node) will not create volume \(volume) empty, because it has a record of earlier data. To use that data: "
+                    "\(node) will not create an empty volume \(volume), because it has a record of earlier data. "
+                    + "To use that data: "
                     + "sctl volumes promote \(volume) --node \(node). To start empty: sctl volumes reset \(volume)"
             )
         }
         return VolumeUnavailable(
             message:
-                "volume \(volume) is on \(home), not on \(node). To bring it here: sctl volumes move \(volume) --to \(node)"
+                "volume \(volume) is on \(home), not on \(node). To move it: sctl volumes move \(volume) --to \(node)"
         )
     }
 

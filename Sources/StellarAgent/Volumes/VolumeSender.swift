@@ -73,7 +73,7 @@ struct VolumeSender: Sendable {
                 throw Cause(
                     .unavailable,
                     "\(target.id) has all of the data and is now the primary, but did not confirm that: \(Cause(of: error).message). "
-                        + "The replicas start there when it is reachable again (see: sctl why \(app))"
+                        + "The replicas will start there when it is reachable again (see: sctl why \(app))"
                 )
             }
         }

@@ -7,8 +7,10 @@ import SwiftProtobuf
 struct ClusterAccessGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "access",
-        abstract: "Who may use the cluster from elsewhere.",
-        discussion: "Root on a node may do everything there, and needs none of this.",
+        abstract: "Manage who can use the cluster remotely.",
+        discussion: """
+            Root on a node always has full access through that node's daemon, and does not need a login.
+            """,
         subcommands: [ClusterAccessGrant.self, ClusterAccessList.self, ClusterAccessRevoke.self, ClusterAccessCA.self]
     )
 }
@@ -16,12 +18,20 @@ struct ClusterAccessGroup: AsyncParsableCommand {
 struct ClusterAccessGrant: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "grant",
-        abstract: "Print the login file of a person or a program, for 'sctl login'.",
-        usage:
-            "sctl [global options] cluster access grant <name> --role <role> [--apps <pattern>] [--ttl <duration>] > alice.login",
+        abstract: "Create a login file or API token for a user.",
+        usage: "sctl [global options] cluster access grant <name> --role <role> [options]",
         discussion: """
-            Roles: view reads everything but environments and keys; deploy also changes apps, within what cannot make it \
-            root on a node; admin may do everything.
+            Prints a login file to use with 'sctl login'. Anyone with the file has its role, so keep it secret. The \
+            roles are:
+
+              view     Read cluster state and logs, but not environments or passwords
+              deploy   Also change apps, except privileged ones
+              admin    Do everything
+
+            EXAMPLES:
+              sctl cluster access grant alice --role admin > alice.login
+              sctl cluster access grant ci --role deploy --apps 'shop-*' > ci.login
+              sctl cluster access grant prometheus --role view --token
             """
     )
 
@@ -32,13 +42,21 @@ struct ClusterAccessGrant: Verb {
     }
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "For logs and lists, such as alice or ci.") var name: String
-    @Option(help: "admin, deploy or view") var role: Role
-    @Option(help: ArgumentHelp("Limit it to these apps, such as 'shop-*'; repeat it for more.", valueName: "pattern"))
+    @Argument(help: "The user's name, such as alice or ci. It appears in logs and events.") var name: String
+    @Option(help: "The role to grant.") var role: Role
+    @Option(
+        help: ArgumentHelp(
+            "Limit the role to apps that match this pattern. Can be repeated. (default: all apps)",
+            valueName: "pattern"
+        )
+    )
     var apps: [String] = []
-    @Option(help: ArgumentHelp("How long it is valid (default: 365d).", valueName: "duration")) var ttl: String?
+    @Option(
+        help: ArgumentHelp("How long the login is valid, such as 90d or 12h. (default: 365d)", valueName: "duration")
+    )
+    var ttl: String?
 
-    @Flag(help: "Print a bearer token for the HTTP API and Prometheus, instead of a login file.") var token = false
+    @Flag(help: "Print a bearer token for the HTTP API or Prometheus instead of a login file.") var token = false
 
     func validate() throws { _ = try lifetime(ttl) }
 
@@ -71,7 +89,7 @@ struct ClusterAccessGrant: Verb {
 struct ClusterAccessList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the nodes, users and programs that have a certificate or token.",
+        abstract: "List the nodes and users that have a certificate or token.",
         usage: "sctl [global options] cluster access list"
     )
 
@@ -102,24 +120,31 @@ struct ClusterAccessList: Verb {
 struct ClusterAccessRevoke: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "revoke",
-        abstract: "Revoke the login files, tokens and dashboard sessions of a user or program.",
-        usage: "sctl [global options] cluster access revoke <name>"
+        abstract: "Revoke a user's access.",
+        usage: "sctl [global options] cluster access revoke <name>",
+        discussion: """
+            Revokes the user's login files, API tokens and dashboard sessions.
+
+            EXAMPLES:
+              sctl cluster access revoke alice
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "As 'cluster access list' has it.") var name: String
+    @Argument(help: "The user's name, from 'sctl cluster access list'.") var name: String
 
     func run() async throws {
         try await withClient { try await $0.access.revoke(name) }
-        report(name, "revoked", "\(name) has no access any more")
+        report(name, "revoked", "revoked access for \(name)")
     }
 }
 
 struct ClusterAccessCA: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "ca",
-        abstract: "Print the cluster's CA certificate, with which clients verify the HTTP API.",
-        usage: "sctl [global options] cluster access ca > ca.pem"
+        abstract: "Print the cluster's CA certificate.",
+        usage: "sctl [global options] cluster access ca > ca.pem",
+        discussion: "Clients of the HTTP API need this certificate to verify the nodes."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -7,13 +7,20 @@ import SwiftProtobuf
 struct ClusterAdmission: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "admission",
-        abstract: "Show which hosts the cluster admits; open or close the admission window.",
+        abstract: "Show, open or close the admission window.",
         usage: "sctl [global options] cluster admission [open <duration> | close]",
         discussion: """
-            While the window is open, any host on a network that a node is directly connected to can join with \
-            'stellar server --peer ADDRESS', unless its name is already known. Other hosts need a token, or wait for \
-            'cluster admit'. A new cluster opens the window for 15 minutes, for private addresses only. 'open' also \
-            opens it for public addresses.
+            While the window is open, any host on the same network as a node can join with 'stellar server --peer \
+            ADDRESS', unless its name is already known. Other hosts need a token, or approval with 'sctl cluster \
+            admit'.
+
+            A new cluster opens the window for 15 minutes, for private IP addresses only. Opening it with this \
+            command also allows public addresses.
+
+            EXAMPLES:
+              sctl cluster admission           # Show the window and waiting hosts
+              sctl cluster admission open 10m  # Let hosts join for ten minutes
+              sctl cluster admission close
             """
     )
 
@@ -23,8 +30,8 @@ struct ClusterAdmission: Verb {
     }
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "open or close") var change: Change?
-    @Argument(help: "For how long it is open, such as 10m.") var duration: String?
+    @Argument(help: "Open or close the window. Omit it to show the current state.") var change: Change?
+    @Argument(help: "How long to keep the window open, such as 10m.") var duration: String?
 
     func validate() throws { _ = try length }
 
@@ -34,10 +41,10 @@ struct ClusterAdmission: Verb {
             switch (change, duration) {
             case (nil, _): return nil
             case (.close, nil): return .zero
-            case (.close, _): throw ValidationError("close takes no duration")
+            case (.close, _): throw ValidationError("close does not take a duration")
             case (.open, let text):
                 guard let length = text.flatMap(GoDuration.parse), length >= .seconds(1) else {
-                    throw ValidationError("say for how long, such as: open 10m")
+                    throw ValidationError("specify a duration, for example: open 10m")
                 }
                 return length
             }
@@ -57,11 +64,11 @@ struct ClusterAdmission: Verb {
     }
 
     static func text(_ status: AccessStatusResponse, now: Int64) -> String {
-        guard !status.cluster.isEmpty else { return "this cluster is open to everyone who reaches it\n" }
+        guard !status.cluster.isEmpty else { return "this cluster is insecure: anyone can connect to it\n" }
         var text = "admission window: closed\n"
         if status.hasWindowEnd {
             let left = Duration.seconds(max(0, status.windowEnd.seconds - now))
-            text = "admission window: open, for \(RelativeTime.format(left)) more\n"
+            text = "admission window: open for another \(RelativeTime.format(left))\n"
         }
         guard !status.waiting.isEmpty else { return text }
         var table = Table("WAITING", "CODE", "ADDR", "ASKED")

@@ -4,18 +4,22 @@ import StellarAPI
 struct ClusterAdmit: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "admit",
-        abstract: "Approve a host that waits to join the cluster.",
+        abstract: "Approve a host that is waiting to join the cluster.",
         usage: "sctl [global options] cluster admit [<name> [<code>]]",
         discussion: """
-            Without a code, shows each waiting host with its code and asks whether to admit it. Compare the code with the \
-            one in the log of the new host's daemon. If they differ, do not admit the host: someone may be intercepting \
+            Without a code, shows each waiting host with its code and asks whether to admit it. Compare the code with \
+            the one in the new host's daemon log. If they differ, do not admit the host: someone may be intercepting \
             its connection.
+
+            EXAMPLES:
+              sctl cluster admit              # Review all waiting hosts
+              sctl cluster admit node-3 CODE  # Admit a host without a prompt
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "The name of the new node.") var name: String?
-    @Argument(help: "The code in the log of its daemon.") var code: String?
+    @Argument(help: "The new node's name. (default: all waiting hosts)") var name: String?
+    @Argument(help: "The code from the new node's daemon log.") var code: String?
 
     func run() async throws {
         if let name, let code { return try await admit(name, code: code) }

@@ -8,10 +8,16 @@ struct ClusterRemove: Verb {
         abstract: "Remove a node permanently and revoke its key.",
         usage: "sctl [global options] cluster remove [--rotate] <node>",
         discussion: """
-            Use this for a machine that was lost, sold or compromised. Other nodes take over its replicas; containers on the \
-            machine itself keep running. The admission window closes. The machine still has the cluster's CA key, so on a \
-            terminal the command offers to run 'cluster rotate'. To use the machine again, delete its data directory and \
-            admit it.
+            Use this for a machine that was lost, sold or compromised. To retire a working node, use 'sctl node \
+            remove' instead.
+
+            The node's replicas are rescheduled, and the admission window closes. Containers on the machine itself \
+            keep running. The machine still has the cluster's CA key, so on a terminal the command offers to run \
+            'sctl cluster rotate'. To use the machine again, delete its data directory and admit it.
+
+            EXAMPLES:
+              sctl cluster remove node-3
+              sctl cluster remove --rotate node-3
             """
     )
 
@@ -19,8 +25,9 @@ struct ClusterRemove: Verb {
     private static let limit = Duration.seconds(90)
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Flag(help: "Also run 'cluster rotate', without asking. All logins and tokens stop working.") var rotate = false
-    @Argument(help: "As 'cluster nodes' has it.") var node: String
+    @Flag(help: "Also run 'sctl cluster rotate', without asking. All logins and tokens stop working.")
+    var rotate = false
+    @Argument(help: "The node's name, from 'sctl cluster nodes'.") var node: String
 
     func run() async throws {
         try await remove()
@@ -32,7 +39,7 @@ struct ClusterRemove: Verb {
     func remove() async throws {
         try await withClient { client in
             try await client.access.removeNode(node)
-            console.note("Removed node \(node). The remaining nodes refuse it and have a new gossip key.")
+            console.note("Removed node \(node). The other nodes now reject it and use a new gossip key.")
             let end = ContinuousClock.now + Self.limit
             while true {
                 do {

@@ -5,11 +5,11 @@ import StellarRPC
 struct ClusterSecure: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "secure",
-        abstract: "Turn an open cluster into one that admits only those that it knows.",
+        abstract: "Turn on authentication and encryption in an insecure cluster.",
         usage: "sctl [global options] cluster secure",
         discussion: """
-            All nodes must be reachable, and run this version. Their daemons start again, which takes some seconds; containers \
-            go on. Remove --insecure from their command lines first.
+            First restart every daemon without --insecure. All nodes must be reachable and run this version of \
+            Stellar. The command restarts the daemons, which takes a few seconds. Containers keep running.
             """
     )
 
@@ -17,6 +17,6 @@ struct ClusterSecure: Verb {
 
     func run() async throws {
         try await withClient(limit: .seconds(120)) { try await $0.access.secureCluster() }
-        report("", "secured", "all nodes start again, secured")
+        report("", "secured", "the cluster is secured, and all daemons are restarting")
     }
 }

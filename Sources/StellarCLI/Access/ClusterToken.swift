@@ -7,8 +7,8 @@ import SwiftProtobuf
 struct ClusterTokenGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "token",
-        abstract: "Tokens that admit hosts, or give logins.",
-        discussion: "Start the new node with: stellar server --peer ADDRESS --join TOKEN",
+        abstract: "Manage tokens for joining the cluster or logging in.",
+        discussion: "To join with a token, run this on the new node: stellar server --peer ADDRESS --join TOKEN",
         subcommands: [ClusterTokenCreate.self, ClusterTokenList.self, ClusterTokenRevoke.self]
     )
 }
@@ -16,23 +16,39 @@ struct ClusterTokenGroup: AsyncParsableCommand {
 struct ClusterTokenCreate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "create",
-        abstract: "Make a token and print it. It is not shown again.",
-        usage:
-            "sctl [global options] cluster token create [--uses <number>] [--ttl <duration>] [--role <role> --name <name>]"
+        abstract: "Create a join token or a login token.",
+        usage: "sctl [global options] cluster token create [options]",
+        discussion: """
+            The token is printed only once. Use a join token with 'stellar server --peer ADDRESS --join TOKEN'. With \
+            --role and --name, the token is for 'sctl login --addr ADDRESS TOKEN' instead.
+
+            EXAMPLES:
+              sctl cluster token create --uses 5 --ttl 1h
+              sctl cluster token create --role admin --name alice
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Option(help: "How many hosts it admits.") var uses = 1
-    @Option(help: ArgumentHelp("How long it is valid (default: 24h).", valueName: "duration")) var ttl: String?
-    @Option(help: "It admits no host, but gives this role to 'sctl login'.") var role: ClusterAccessGrant.Role?
-    @Option(help: "With --role: the name of the person or program.") var name: String?
-    @Option(help: ArgumentHelp("With --role: limit it to these apps.", valueName: "pattern")) var apps: [String] = []
+    @Option(help: ArgumentHelp("How many times the token can be used, from 1 to 1000.", valueName: "number"))
+    var uses = 1
+    @Option(help: ArgumentHelp("How long the token is valid, such as 1h or 7d. (default: 24h)", valueName: "duration"))
+    var ttl: String?
+    @Option(help: "Create a login token with this role instead of a join token. Requires --name.")
+    var role: ClusterAccessGrant.Role?
+    @Option(help: "The user's name, for a login token.") var name: String?
+    @Option(
+        help: ArgumentHelp(
+            "Limit a login token to apps that match this pattern. Can be repeated. (default: all apps)",
+            valueName: "pattern"
+        )
+    )
+    var apps: [String] = []
 
     func validate() throws {
         guard (role == nil) == (name == nil), role != nil || apps.isEmpty else {
-            throw ValidationError("the token of a login needs --role and --name")
+            throw ValidationError("a login token needs both --role and --name")
         }
-        guard (1...1000).contains(uses) else { throw ValidationError("--uses \(uses): use 1 to 1000") }
+        guard (1...1000).contains(uses) else { throw ValidationError("--uses must be between 1 and 1000") }
         _ = try lifetime(ttl)
     }
 
@@ -67,7 +83,7 @@ func lifetime(_ text: String?) throws -> Duration? {
 struct ClusterTokenList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the tokens that still admit hosts.",
+        abstract: "List the tokens that can still be used.",
         usage: "sctl [global options] cluster token list"
     )
 
@@ -102,12 +118,18 @@ func expiry(_ seconds: Int64, now: Int64) -> String {
 struct ClusterTokenRevoke: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "revoke",
-        abstract: "Revoke a token.",
-        usage: "sctl [global options] cluster token revoke <token>"
+        abstract: "Revoke a join token or a login token.",
+        usage: "sctl [global options] cluster token revoke <token>",
+        discussion: """
+            Nodes and users that have already used the token keep their access.
+
+            EXAMPLES:
+              sctl cluster token revoke ID
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Argument(help: "As 'cluster token list' has it.") var token: String
+    @Argument(help: "The token's ID, from the TOKEN column of 'sctl cluster token list'.") var token: String
 
     func run() async throws {
         try await withClient { try await $0.access.revokeToken(token) }

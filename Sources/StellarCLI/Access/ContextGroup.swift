@@ -4,10 +4,11 @@ import StellarAPI
 struct ContextGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "context",
-        abstract: "The clusters that this machine knows.",
+        abstract: "Manage saved clusters and switch between them.",
         discussion: """
-            Without --addr, and without a daemon on this machine, sctl calls the cluster of the context in use. --context NAME, or \
-            STELLAR_CONTEXT, uses another one for one command.
+            A context is a saved connection to a cluster. sctl uses the current context unless you pass --addr or \
+            this machine runs a daemon. To choose a context for one command, pass --context NAME or set \
+            STELLAR_CONTEXT.
             """,
         subcommands: [ContextList.self, ContextAdd.self, ContextUse.self, ContextRemove.self]
     )
@@ -19,7 +20,7 @@ extension ParsableCommand {
         Console.current.print("using \(name)")
         guard StellarEndpoint.socket != nil else { return }
         Console.current.note(
-            "sctl calls the daemon of this machine by default; to use this context, add --context \(name)"
+            "sctl uses this machine's daemon by default; to use this context, add --context \(name)"
         )
     }
 }
@@ -59,16 +60,20 @@ struct ContextList: ParsableCommand {
 struct ContextAdd: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "add",
-        abstract: "Add a cluster by the address of a node, and use it.",
+        abstract: "Add a context from a node's address, and switch to it.",
         discussion: """
-              sctl context add home ssh://root@10.0.1.33
+            An ssh:// address uses your SSH keys and configuration. The user must be root or a member of the daemon's \
+            admin group. If the daemon's socket is not at the default path, append its path. To add a context from a \
+            login file, use 'sctl login'.
 
-            For a cluster that gave you a file: sctl login --name NAME FILE
+            EXAMPLES:
+              sctl context add home ssh://root@10.0.1.33
+              sctl context add lab ssh://root@lab/srv/stellar.sock
             """
     )
 
-    @Argument(help: "A name for it.") var name: String
-    @Argument(help: "HOST:PORT, unix:///PATH or ssh://[USER@]HOST.") var address: String
+    @Argument(help: "A name for the context.") var name: String
+    @Argument(help: "The daemon's address: HOST[:PORT], unix:///PATH or ssh://[USER@]HOST[:PORT].") var address: String
 
     func run() throws {
         try SavedContext.save(name, address: address)
@@ -77,9 +82,19 @@ struct ContextAdd: ParsableCommand {
 }
 
 struct ContextUse: ParsableCommand {
-    static let configuration = CommandConfiguration(commandName: "use", abstract: "Use another cluster from now on.")
+    static let configuration = CommandConfiguration(
+        commandName: "use",
+        abstract: "Switch to another context.",
+        discussion: """
+            If this machine runs a daemon, sctl still connects to that daemon unless you pass --context.
 
-    @Argument(help: "Its name, as 'context list' has it.", completion: NameCompletion.contexts) var name: String
+            EXAMPLES:
+              sctl context use production
+            """
+    )
+
+    @Argument(help: "The context's name, from 'sctl context list'.", completion: NameCompletion.contexts)
+    var name: String
 
     func run() throws {
         try SavedContext.use(name)
@@ -90,11 +105,17 @@ struct ContextUse: ParsableCommand {
 struct ContextRemove: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "remove",
-        abstract: "Forget a cluster.",
+        abstract: "Remove a context from this machine.",
+        discussion: """
+            This does not change the cluster or revoke your access to it.
+
+            EXAMPLES:
+              sctl context remove staging
+            """,
         aliases: ["rm", "delete"]
     )
 
-    @Argument(help: "Its name, as 'context list' has it.") var name: String
+    @Argument(help: "The context's name, from 'sctl context list'.") var name: String
 
     func run() throws {
         try SavedContext.named(name).remove()

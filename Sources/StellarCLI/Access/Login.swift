@@ -6,26 +6,35 @@ import StellarRPC
 struct Login: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "login",
-        abstract: "Use a cluster from this machine, with a file of 'cluster access grant' or a token.",
+        abstract: "Log in to a cluster with a login file or token.",
         usage: "sctl login [--name <name>] <file>\nsctl login [--name <name>] --addr <node> <token>",
         discussion: """
-            The file is copied into your home directory. From then on sctl needs no --addr here: it calls the first node \
-            that it reaches. 'sctl logout' removes the context in use. With --name this machine can know several clusters (sctl context).
+            Get a login file from 'sctl cluster access grant', or a token from 'sctl cluster token create --role'. \
+            sctl saves the login in your home directory and makes it the current context. Later commands connect to \
+            the first node that responds.
+
+            EXAMPLES:
+              sctl login alice.login
+              sctl login --name staging staging.login
+              sctl login --addr 203.0.113.7 TOKEN
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
-    @Option(name: .long, help: ArgumentHelp("A name for the cluster.", valueName: "name"))
+    @Option(
+        name: .long,
+        help: ArgumentHelp("A name for the context. Use a different name for each cluster.", valueName: "name")
+    )
     var name = SavedContext.defaultName
 
-    @Argument(help: "The login file, '-' for stdin, or a token of 'cluster token create --role'.", completion: .file())
+    @Argument(help: "The login file, - for stdin, or a login token.", completion: .file())
     var file: String
 
     func run() async throws {
         let bytes = try file.hasPrefix(JoinToken.mark) ? await redeem(JoinToken(file)) : read()
         guard LoginFile(String(decoding: bytes, as: UTF8.self)) != nil else {
             throw Failure(
-                "\(file) is no login file; make one on a node with: sctl cluster access grant NAME --role ROLE"
+                "\(file) is not a login file; create one on a node with: sctl cluster access grant NAME --role ROLE"
             )
         }
         try SavedContext.save(name, bytes)
@@ -52,7 +61,7 @@ struct Login: Verb {
             try await $0.access.authority()
         }
         let authority = CertificateAuthority(announced: announced)
-        guard token.isFor(authority) else { throw Failure("the token is not for the cluster of \(node)") }
+        guard token.isFor(authority) else { throw Failure("this token is for a different cluster than \(node)") }
         let path = try SavedContext.temporaryFile(Array(authority.certificate.utf8), for: name)
         defer { unlink(path) }
         let verified = node.with(.init(trustRoots: .file(path), serverURI: AccessIdentity.scheme))
@@ -66,7 +75,7 @@ struct Login: Verb {
 struct Logout: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "logout",
-        abstract: "Remove the context in use (see 'sctl context list')."
+        abstract: "Remove the current context from this machine."
     )
 
     func run() throws {

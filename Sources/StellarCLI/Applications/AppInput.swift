@@ -10,8 +10,8 @@ struct AppInput: ParsableArguments {
     @Option(
         name: [.long, .customShort("f")],
         help: ArgumentHelp(
-            "A compose file or an app file; - is stdin. Several compose files are merged, and several app files are "
-                + "deployed in order. Default: compose.yaml and compose.override.yaml.",
+            "A compose file or an app file, or - for stdin. Repeat it to merge compose files, or to process "
+                + "app files in order. (default: compose.yaml and compose.override.yaml)",
             valueName: "path"
         ),
         completion: .file(extensions: ["yaml", "yml", "json", "conf"])
@@ -21,17 +21,20 @@ struct AppInput: ParsableArguments {
     @Option(
         name: [.long, .customShort("p")],
         help: ArgumentHelp(
-            "The app's name. Default: the compose file's name field, or its directory.",
+            "The app's name, for a compose file. (default: the file's 'name' key, or the name of its directory)",
             valueName: "name"
         )
     )
     var projectName: String?
 
-    @Option(help: ArgumentHelp("Also include the services of this compose profile.", valueName: "name"))
+    @Option(help: ArgumentHelp("Enable a compose profile. Can be repeated.", valueName: "name"))
     var profile: [String] = []
 
     @Option(
-        help: ArgumentHelp("Read the compose file's variables from this file instead of .env.", valueName: "path"),
+        help: ArgumentHelp(
+            "Read compose variables from this file. Can be repeated. (default: .env)",
+            valueName: "path"
+        ),
         completion: .file()
     )
     var envFile: [String] = []
@@ -112,10 +115,10 @@ struct AppInput: ParsableArguments {
 /// An app file that has been parsed or translated from a compose project, but not yet validated.
 struct AppDocument {
     var root: JSONNode
-    /// The absolute path of the directory where relative paths start.
+    /// The absolute path of the directory that relative paths are resolved against.
     var directory: String
     var sources: SourceMap
-    /// The variables that a secret can come from.
+    /// The environment variables that secrets can read their values from.
     var environment = ProcessInfo.processInfo.environment
 
     /// Converts the document to a deploy request, and to the builds that must come before it.
@@ -151,7 +154,7 @@ struct AppDocument {
         }
     }
 
-    /// The messages have no field path, because a compose file does not have the app file's fields.
+    /// Formats upload errors. They have no field path, because a compose file does not have the app file's fields.
     private func describe(_ problems: [FileUploads.Problem]) -> [String] {
         problems.map { sources.describe(Diagnostic(.error, "", at: $0.offset, $0.message)) }
     }

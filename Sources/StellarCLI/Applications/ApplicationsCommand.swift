@@ -6,7 +6,7 @@ import StellarRPC
 
 /// The `--dry-run` flag, shared by the commands that change apps.
 struct DryRunOption: ParsableArguments {
-    @Flag(name: .long, help: "Show what would change, and whether that causes downtime. Changes nothing.")
+    @Flag(name: .long, help: "Show what would change and whether it would cause downtime, without changing anything.")
     var dryRun = false
 }
 
@@ -96,7 +96,7 @@ enum PlanTable {
     }
 
     static func text(_ steps: [ApplicationPlanStep]) -> String {
-        var table = Table("SLOT", "NODE", "ACTION", "NOTE")
+        var table = Table("REPLICA", "NODE", "ACTION", "NOTE")
         for step in steps.sorted(by: { ReplicaName($0.slot) < ReplicaName($1.slot) }) {
             table.add(step.slot, step.node.isEmpty ? "-" : step.node, step.action, step.note)
         }

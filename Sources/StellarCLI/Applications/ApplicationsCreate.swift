@@ -10,13 +10,22 @@ struct ApplicationsCreate: Verb {
         abstract: "Deploy or update an app, and wait until it is ready.",
         usage: "sctl [global options] applications create [--file <path> ...] [options]",
         discussion: """
-            sctl checks the file first and reports all errors at once. Progress goes to stderr. If a replica does not become \
-            ready, sctl prints the reason and the last 20 lines of its output, and the exit code is \
-            \(SctlExit.notRunning.rawValue). It is the same if a URL does not work, or if a service has no replica on a reachable node.
+            Checks the file, builds any images, and deploys the app. Changes to a running app are applied as a \
+            rolling update. By default, Stellar rolls back if the new version does not become ready. Ctrl-C does not \
+            cancel the deploy.
 
-              sctl deploy                  deploy compose.yaml from this directory
-              sctl deploy -f shop.yaml     deploy a compose file or an app file
-              sctl deploy --dry-run        show what would change
+            If a replica does not become ready, sctl prints the reason and its last 20 log lines, and exits with \
+            \(SctlExit.notRunning.rawValue). It uses the same exit code if a service has no replica on a reachable \
+            node, or if one of the app's URLs times out or returns a server error. A failed URL check does not cause \
+            a rollback.
+
+            A new replica without a health check or TCP port is ready after five seconds. 'sctl apps create' skips \
+            this wait on a first deploy.
+
+            EXAMPLES:
+              sctl deploy               # Deploy compose.yaml from this directory
+              sctl deploy -f shop.yaml  # Deploy a compose file or an app file
+              sctl deploy --dry-run     # Show what would change
             """
     )
 
@@ -27,7 +36,7 @@ struct ApplicationsCreate: Verb {
     @OptionGroup var waiting: WaitOption
     @OptionGroup var volumes: EmptyVolumesOption
 
-    @Flag(help: "Do not build images. Use the last pushed ones, or else the registry's.")
+    @Flag(help: "Do not build images. Use the last pushed image, or pull it from the registry.")
     var noBuild = false
 
     func run() async throws { try await deploy(watchesStartup: false) }

@@ -7,13 +7,14 @@ struct ApplicationsDelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
         abstract: "Remove an app, a service or a replica.",
-        usage: "sctl [global options] applications delete <name> [--dry-run] [--progress <form>]",
+        usage: "sctl [global options] applications delete <name> [--dry-run] [--progress <mode>]",
         discussion: """
-            Each container gets its image's stop signal (SIGTERM by default), a grace period, then SIGKILL. Its addresses \
-            and names go with it. Replicas on an unreachable node are removed when the node is back, and named on stderr.
+            Each container gets its image's stop signal (SIGTERM by default), and SIGKILL after the grace period. \
+            Volumes and secrets are kept. Replicas on an unreachable node are removed when the node comes back.
 
-              sctl rm shop         the whole app; its volumes stay
-              sctl rm shop.web.2   one replica: the service has one less then
+            EXAMPLES:
+              sctl rm shop        # Remove the whole app
+              sctl rm shop.web.2  # Remove one replica, which scales the service down
             """
     )
 
@@ -23,7 +24,7 @@ struct ApplicationsDelete: Verb {
     @OptionGroup var waiting: WaitOption
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
     var name: String?

@@ -5,7 +5,7 @@ import StellarCore
 struct ApplicationsGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "applications",
-        abstract: "All app commands, including inspect, rollout and rebalance.",
+        abstract: "Manage apps, including inspect, rollout and rebalance.",
         subcommands: [
             ApplicationsList.self, ApplicationsCreate.self, ApplicationsDelete.self, ApplicationsInspect.self,
             ApplicationsRestart.self, ApplicationsStop.self, ApplicationsStart.self, ApplicationsScale.self,

@@ -8,12 +8,21 @@ struct ApplicationsHistory: Verb {
         commandName: "history",
         abstract: "List an app's versions.",
         usage: "sctl [global options] applications history <name>",
-        discussion: "'sctl rollback' goes back to one of them."
+        discussion: """
+            Shows the last ten versions and what changed in each. Changing an app's settings or images adds a \
+            version, and so does 'sctl rollback'. Scaling does not.
+
+            Deploys that run at the same time on different nodes can get the same number. Use the ID to tell them \
+            apart.
+
+            EXAMPLES:
+              sctl history shop
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
+    @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
     func validate() throws { _ = try ApplicationName.required(name) }
@@ -50,11 +59,15 @@ struct ApplicationsHistory: Verb {
 struct ApplicationsRollback: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rollback",
-        abstract: "Go back to an earlier version of an app.",
-        usage: "sctl [global options] applications rollback <name> [<version>] [--progress <form>]",
+        abstract: "Roll back an app to an earlier version.",
+        usage: "sctl [global options] applications rollback <name> [<version>] [--progress <mode>]",
         discussion: """
-            This is a rolling update, like a deploy. Replicas get the exact images of that version, even if the tags have \
-            moved since. The number of replicas does not change.
+            A rollback is a rolling update, like a deploy. Replicas get the exact images of that version, even if the \
+            tags have changed since. The number of replicas stays the same.
+
+            EXAMPLES:
+              sctl rollback shop    # Roll back to the previous version
+              sctl rollback shop 3  # Roll back to version 3
             """
     )
 
@@ -63,12 +76,13 @@ struct ApplicationsRollback: Verb {
     @OptionGroup var waiting: WaitOption
     @OptionGroup var volumes: EmptyVolumesOption
 
-    @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
+    @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
     @Argument(
         help: ArgumentHelp(
-            "A number or an id from 'sctl history'. Default: the last version that was fully deployed.",
+            "A version number, or at least four digits of an ID, from 'sctl history'. (default: the last fully "
+                + "deployed version before the current one)",
             valueName: "version"
         )
     )

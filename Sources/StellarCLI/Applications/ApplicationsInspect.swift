@@ -5,11 +5,16 @@ import StellarCore
 struct ApplicationsInspect: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "inspect",
-        abstract: "Show an app, its services and their replicas.",
+        abstract: "Show the details of an app and its replicas.",
         usage: "sctl [global options] applications inspect <name> [--format text|json|file]",
         discussion: """
-            What `--format file` prints is the app file, to change it and create the app again; with `--format json` the \
-            file is the member "definition" beside what runs of it, and `sctl deploy` takes that too.
+            The text format hides passwords in URLs, and variables whose names contain PASS, SECRET, TOKEN, KEY or \
+            CREDENTIAL. The json and file formats include these values, and you can pass their output to 'sctl deploy \
+            -f'.
+
+            EXAMPLES:
+              sctl apps inspect shop
+              sctl apps inspect shop --format file > shop.json  # Recover the app file
             """
     )
 
@@ -17,13 +22,17 @@ struct ApplicationsInspect: Verb {
 
     @Option(
         name: .long,
-        help: ArgumentHelp("text, json or file.", valueName: "format"),
+        help: ArgumentHelp(
+            "The output format: text, file (the app file), or json (the replicas' state, with the app file "
+                + "under \"definition\").",
+            valueName: "format"
+        ),
         completion: .list(["text", "json", "file"])
     )
     var format = "text"
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
     var name: String?

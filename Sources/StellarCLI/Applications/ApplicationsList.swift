@@ -7,8 +7,13 @@ import SwiftProtobuf
 struct ApplicationsList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the apps.",
-        usage: "sctl [global options] applications list"
+        abstract: "List apps.",
+        usage: "sctl [global options] applications list",
+        discussion: """
+            STATUS is 'running' if all replicas are running, and 'stopped' if all services are scaled to 0. An app \
+            that has only jobs is 'completed', 'scheduled' or 'idle'. LAST SEEN is when all of the app's nodes were \
+            last known to be alive. To list replicas, use 'sctl ps'.
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

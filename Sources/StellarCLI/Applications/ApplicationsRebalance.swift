@@ -4,18 +4,25 @@ import StellarAPI
 struct ApplicationsRebalance: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rebalance",
-        abstract: "Move replicas from full nodes to empty ones.",
+        abstract: "Spread replicas evenly across the nodes.",
         usage: "sctl [global options] applications rebalance [<name>] [--dry-run]",
         discussion: """
-            Replicas stay where they are when a node joins; this command spreads them. Each one works on its new node before the \
-            old one stops. It returns when the moves are written; 'sctl why' shows how far they are.
+            Replicas do not move automatically when a node joins or is uncordoned. This command starts the moves and \
+            returns without waiting for them. Use 'sctl why' to follow their progress.
+
+            EXAMPLES:
+              sctl apps rebalance --dry-run  # Show which replicas would move
+              sctl apps rebalance shop       # Rebalance one app
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var dry: DryRunOption
 
-    @Argument(help: ArgumentHelp("The app. Default: all.", valueName: "name"), completion: NameCompletion.apps)
+    @Argument(
+        help: ArgumentHelp("The app's name. (default: all apps)", valueName: "name"),
+        completion: NameCompletion.apps
+    )
     var name: String?
 
     func run() async throws {

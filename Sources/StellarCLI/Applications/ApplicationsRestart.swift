@@ -6,12 +6,15 @@ struct ApplicationsRestart: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "restart",
         abstract: "Restart an app, a service or a replica.",
-        usage: "sctl [global options] applications restart <name> [--progress <form>]",
+        usage: "sctl [global options] applications restart <name> [--progress <mode>]",
         discussion: """
-            Of a service with several replicas, at most half restart at a time.
+            If a service has several replicas, at most half restart at a time. If one fails to start, the remaining \
+            replicas are left running. Replicas on unreachable nodes are skipped. This command also starts replicas \
+            that have completed or have failed too often.
 
-              sctl restart shop       all its services
-              sctl restart shop.web   one of them
+            EXAMPLES:
+              sctl restart shop      # Restart all services of an app
+              sctl restart shop.web  # Restart one service
             """
     )
 
@@ -20,7 +23,7 @@ struct ApplicationsRestart: Verb {
     @OptionGroup var waiting: WaitOption
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
     var name: String?

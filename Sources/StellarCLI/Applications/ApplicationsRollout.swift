@@ -4,8 +4,11 @@ import StellarAPI
 struct ApplicationsRolloutGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rollout",
-        abstract: "Show, pause, resume or undo the rollout of an app.",
-        discussion: "A rollout begins with 'sctl deploy', and goes on when that is interrupted.",
+        abstract: "Show, pause, resume or undo a rolling update.",
+        discussion: """
+            'sctl deploy' starts a rolling update, which continues even if you interrupt sctl. The pause, resume and \
+            undo commands exit with 7 if no update is in progress.
+            """,
         subcommands: [
             ApplicationsRolloutStatus.self, ApplicationsRolloutPause.self, ApplicationsRolloutResume.self,
             ApplicationsRolloutUndo.self,
@@ -16,13 +19,19 @@ struct ApplicationsRolloutGroup: AsyncParsableCommand {
 struct ApplicationsRolloutStatus: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "status",
-        abstract: "Show how far the rollout of an app is.",
-        usage: "sctl [global options] applications rollout status <name>"
+        abstract: "Show the progress of a rolling update.",
+        usage: "sctl [global options] applications rollout status <name>",
+        discussion: """
+            Lists each replica, and whether it runs the old or the new version.
+
+            EXAMPLES:
+              sctl apps rollout status shop
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
+    @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
     func validate() throws { _ = try ApplicationName.required(name) }
@@ -45,7 +54,7 @@ struct ApplicationsRolloutStatus: Verb {
         var lines: [String] = []
         if !app.rollbackReason.isEmpty { lines.append("rolled back: \(app.rollbackReason)") }
         guard app.hasRollout else {
-            return (lines + ["no rollout of \(app.name) is under way"]).joined(separator: "\n") + "\n"
+            return (lines + ["\(app.name) has no rolling update in progress"]).joined(separator: "\n") + "\n"
         }
         lines.append(app.rollout.reason.isEmpty ? app.rollout.state : "\(app.rollout.state): \(app.rollout.reason)")
         return lines.map(\.singleLine).joined(separator: "\n") + "\n\n" + table.text
@@ -55,13 +64,19 @@ struct ApplicationsRolloutStatus: Verb {
 struct ApplicationsRolloutPause: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "pause",
-        abstract: "Change no further replicas for now.",
-        usage: "sctl [global options] applications rollout pause <name>"
+        abstract: "Pause a rolling update.",
+        usage: "sctl [global options] applications rollout pause <name>",
+        discussion: """
+            No more replicas are replaced until you resume or undo the update.
+
+            EXAMPLES:
+              sctl apps rollout pause shop
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
+    @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
     func validate() throws { _ = try ApplicationName.required(name) }
@@ -70,21 +85,27 @@ struct ApplicationsRolloutPause: Verb {
         let name = try await wholeApp(named: name)
         try await withClient { try await $0.application.rollout(name, .pause) { console.noteWaiting($0) } }
         try await reportApp(name)
-        console.note("to go on: sctl apps rollout resume \(name)")
+        console.note("to continue: sctl apps rollout resume \(name)")
     }
 }
 
 struct ApplicationsRolloutResume: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "resume",
-        abstract: "Go on with a rollout that is paused; returns when it is over.",
-        usage: "sctl [global options] applications rollout resume <name> [--progress <form>]"
+        abstract: "Resume a paused rolling update.",
+        usage: "sctl [global options] applications rollout resume <name> [--progress <mode>]",
+        discussion: """
+            Waits until the update has finished.
+
+            EXAMPLES:
+              sctl apps rollout resume shop
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var progress: ProgressOption
 
-    @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
+    @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
     func validate() throws { _ = try ApplicationName.required(name) }
@@ -99,14 +120,21 @@ struct ApplicationsRolloutResume: Verb {
 struct ApplicationsRolloutUndo: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "undo",
-        abstract: "Go back to the version from before the rollout; returns when all replicas have it.",
-        usage: "sctl [global options] applications rollout undo <name> [--progress <form>]"
+        abstract: "Cancel a rolling update and roll back.",
+        usage: "sctl [global options] applications rollout undo <name> [--progress <mode>]",
+        discussion: """
+            Waits until all replicas run the previous version again. To undo an update that has already finished, use \
+            'sctl rollback'.
+
+            EXAMPLES:
+              sctl apps rollout undo shop
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var progress: ProgressOption
 
-    @Argument(help: ArgumentHelp("The app.", valueName: "name"), completion: NameCompletion.apps)
+    @Argument(help: ArgumentHelp("The app's name.", valueName: "name"), completion: NameCompletion.apps)
     var name: String?
 
     func validate() throws { _ = try ApplicationName.required(name) }

@@ -6,10 +6,14 @@ struct ApplicationsScale: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "scale",
         abstract: "Change the number of replicas of a service.",
-        usage: "sctl [global options] applications scale <service> <replicas> [--dry-run] [--progress <form>]",
+        usage: "sctl [global options] applications scale <service> <replicas> [--dry-run] [--progress <mode>]",
         discussion: """
-            New replicas go to the nodes with the fewest. Scaling down removes the highest-numbered replicas. \
-            `example.redis=3` is the same as `example.redis 3`.
+            New replicas go to the nodes with the fewest, and the command waits until they are ready. Scaling down \
+            removes the highest-numbered replicas. Later deploys keep the new number unless the file sets 'replicas'.
+
+            EXAMPLES:
+              sctl scale shop.web 3  # Run three replicas
+              sctl scale shop.web=0  # Stop the service
             """
     )
 
@@ -19,7 +23,7 @@ struct ApplicationsScale: Verb {
     @OptionGroup var waiting: WaitOption
 
     @Argument(
-        help: ArgumentHelp("APP.SERVICE, or APP where it has one service alone.", valueName: "service"),
+        help: ArgumentHelp("The service: APP.SERVICE, or APP if the app has only one service.", valueName: "service"),
         completion: NameCompletion.replicas
     )
     var name: String?
@@ -37,7 +41,7 @@ struct ApplicationsScale: Verb {
             name = String(name[..<equals])
         }
         guard let number else { throw ValidationError("you must specify a number of replicas") }
-        guard let count = UInt64(number) else { throw ValidationError("\(number) is not a number of replicas") }
+        guard let count = UInt64(number) else { throw ValidationError("invalid number of replicas \"\(number)\"") }
         return (name, count)
     }
 

@@ -6,13 +6,22 @@ struct ApplicationsStop: Verb {
         commandName: "stop",
         abstract: "Stop an app or a service.",
         usage: "sctl [global options] applications stop <name>",
-        discussion: "The app stays in the list. 'sctl start' starts as many replicas as there were."
+        discussion: """
+            The app stays in 'sctl ls'. Use 'sctl start' to start it again with the same number of replicas.
+
+            EXAMPLES:
+              sctl stop shop     # Stop all services of an app
+              sctl stop shop.db  # Stop one service
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var progress: ProgressOption
 
-    @Argument(help: ArgumentHelp("APP or APP.SERVICE.", valueName: "name"), completion: NameCompletion.replicas)
+    @Argument(
+        help: ArgumentHelp("The app or service: APP or APP.SERVICE.", valueName: "name"),
+        completion: NameCompletion.replicas
+    )
     var name: String?
 
     func validate() throws { _ = try ApplicationName.required(name) }
@@ -30,13 +39,23 @@ struct ApplicationsStart: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "start",
         abstract: "Start a stopped app or service.",
-        usage: "sctl [global options] applications start <name>"
+        usage: "sctl [global options] applications start <name>",
+        discussion: """
+            Starts as many replicas as there were before 'sctl stop', and waits until they are ready.
+
+            EXAMPLES:
+              sctl start shop     # Start all services of an app
+              sctl start shop.db  # Start one service
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var progress: ProgressOption
 
-    @Argument(help: ArgumentHelp("APP or APP.SERVICE.", valueName: "name"), completion: NameCompletion.replicas)
+    @Argument(
+        help: ArgumentHelp("The app or service: APP or APP.SERVICE.", valueName: "name"),
+        completion: NameCompletion.replicas
+    )
     var name: String?
 
     func validate() throws { _ = try ApplicationName.required(name) }

@@ -7,12 +7,13 @@ struct Convert: Verb {
         abstract: "Check a compose file, and print it as a Stellar app file.",
         usage: "sctl [global options] convert [--file <path> ...] [options]",
         discussion: """
-            Needs no cluster. 'sctl deploy' does the same conversion, so you need to save the output only if you want to \
-            stop using the compose file. Variables are filled in, so the output may contain passwords.
+            This command works without a cluster. 'sctl deploy' does the same conversion, so save the output only if \
+            you want to stop using the compose file. Variables are substituted, so the output may contain passwords.
 
-              sctl convert               check compose.yaml in this directory
-              sctl convert > shop.yaml   save it as an app file
-              sctl convert -o json       print JSON instead of YAML
+            EXAMPLES:
+              sctl convert              # Check compose.yaml in this directory
+              sctl convert > shop.yaml  # Save it as an app file
+              sctl convert -o json      # Print JSON instead of YAML
             """
     )
 

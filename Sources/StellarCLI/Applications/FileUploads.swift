@@ -101,7 +101,7 @@ private struct TreeReader {
         let path = try Self.realPath(path, shownAs: name)
         guard roots.contains(where: { path.isPath(atOrBelow: $0) }) else {
             throw Problem(
-                message: "\(name) leads through a symbolic link to \(path), outside the project directory; copy it "
+                message: "\(name) resolves through a symbolic link to \(path), outside the project directory; copy it "
                     + "into the project, or use that path as the source"
             )
         }

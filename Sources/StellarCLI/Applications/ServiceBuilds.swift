@@ -9,7 +9,7 @@ struct ServiceBuilds {
         var service: String
         /// The name under which the cluster stores the image.
         var image: String
-        /// Has an absolute path or a URL as its context.
+        /// The build settings. The context is an absolute path or a URL.
         var settings: ImageBuild
     }
 

@@ -5,21 +5,23 @@ import StellarCore
 struct Why: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "why",
-        abstract: "Explain the state of an app.",
+        abstract: "Explain why an app is or is not running.",
         usage: "sctl [global options] why <name>",
         discussion: """
-            Shows which command decided what should run, on which node and when; what each replica does, why it does not \
-            run, and what it waits for. The daemon reads all of it from its own copy of the store, and calls no other node.
+            Shows the last command that changed the app, and the state of each replica. If a replica is not running, \
+            shows the reason and what it is waiting for. The contacted node answers from its own copy of the store, \
+            so this works even if other nodes are unreachable.
 
-              sctl why shop         the whole app
-              sctl why shop.web.0   one replica
+            EXAMPLES:
+              sctl why shop        # Explain the whole app
+              sctl why shop.web.0  # Explain one replica
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
     var name: String?

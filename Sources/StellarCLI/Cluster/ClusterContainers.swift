@@ -4,8 +4,15 @@ import StellarAPI
 struct ClusterContainers: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "containers",
-        abstract: "List the containers of all nodes.",
-        usage: "sctl [global options] cluster containers [--filter <filter> ...]"
+        abstract: "List the containers on all nodes.",
+        usage: "sctl [global options] cluster containers [--filter <filter> ...]",
+        discussion: """
+            Shows containerd's view of each node, and warns about nodes that do not respond. To list replicas, use \
+            'sctl ps'.
+
+            EXAMPLES:
+              sctl cluster containers --filter 'labels."stellar.io/application"==shop'
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -41,7 +48,7 @@ struct ContainerFilter: ParsableArguments {
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "List only what matches this containerd filter, such as 'labels.\"stellar.io/application\"==example'. May be repeated: one has to match.",
+            "List only containers that match this containerd filter. Repeat it to match any of several filters.",
             valueName: "filter"
         )
     )
@@ -52,7 +59,7 @@ extension Console {
     /// Warns on stderr about each node whose results are missing.
     func noteMissing(_ nodes: [ClusterNode]) {
         for node in nodes.sorted(by: { $0.id < $1.id }) {
-            note("without those of \(node.id) (\(node.statusText)): \(node.reason)".singleLine)
+            note("no results from \(node.id) (\(node.statusText)): \(node.reason)".singleLine)
         }
     }
 }

@@ -7,39 +7,41 @@ import SwiftProtobuf
 struct ClusterForget: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "forget",
-        abstract: "Make all nodes forget one that will not come back.",
+        abstract: "Stop tracking a node that will not come back.",
         usage: "sctl [global options] cluster forget <node> | --all-dead | --never-seen [--move-apps]",
         discussion: """
-            A node that is dead stays listed, and all others go on trying to reach it, until it comes back or is \
-            forgotten. One that is alive cannot be forgotten: stop its daemon first.
+            A node that is down stays listed, and the other nodes keep trying to reach it until you forget it. You \
+            cannot forget a live node, so stop its daemon first. To revoke the node's key as well, use 'sctl cluster \
+            remove'.
 
-            Replicas whose volumes are on the node keep waiting. The command lists those volumes and your choices, such as \
-            'sctl volumes promote'.
+            Replicas with volumes on the node keep waiting. The command lists those volumes and how to recover them. \
+            Replicas with bind mounts start on other nodes, without that data.
+
+            EXAMPLES:
+              sctl cluster forget node-3
+              sctl cluster forget --all-dead
+              sctl cluster forget node-3 --move-apps
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     @Argument(
-        help: ArgumentHelp("The node's name, as 'cluster nodes' has it.", valueName: "node"),
+        help: ArgumentHelp("The node's name, from 'sctl cluster nodes'.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
 
-    @Flag(help: "Forget every node that is dead.")
+    @Flag(help: "Forget all nodes that are down.")
     var allDead = false
 
-    @Flag(help: "Forget every dead node that never wrote anything to the cluster's store.")
+    @Flag(help: "Forget all nodes that are down and have never written to the store.")
     var neverSeen = false
 
     @Flag(
         help: ArgumentHelp(
-            "Also place its replicas on other nodes.",
-            discussion: """
-                Other nodes take over most replicas by themselves; this moves also those whose app file names the node. Each app \
-                is created again from its stored definition (apps inspect --format file), with the images that it has. Replicas \
-                with volumes stay, and bind mounts are not moved. It can be repeated, also when the node is forgotten already.
-                """
+            "Also move services that are pinned to the node, by redeploying their apps with the same images. "
+                + "Replicas with volumes do not move. This also works for a node that is already forgotten."
         )
     )
     var moveApps = false
@@ -83,7 +85,7 @@ struct ClusterForget: Verb {
         }
         switch globals.output {
         case .table:
-            if forgotten.isEmpty, failures.isEmpty { console.print("there is no such node") }
+            if forgotten.isEmpty, failures.isEmpty { console.print("no nodes to forget") }
             for (node, outcomes) in forgotten where !outcomes.isEmpty {
                 console.print("\(node) forgotten by \(outcomes.done.count.nodes)")
             }
@@ -92,11 +94,11 @@ struct ClusterForget: Verb {
         for failure in failures { console.note(failure) }
         for (node, _) in forgotten { await noteVolumes(on: node) }
         if moveApps { try await move(Set(forgotten.map(\.node))) }
-        guard failures.isEmpty else { throw Failure(["not all of these nodes are forgotten"], status: .unavailable) }
-        for (node, outcomes) in forgotten { try outcomes.failUnlessAll("\(node) is forgotten") }
+        guard failures.isEmpty else { throw Failure(["some nodes could not be forgotten"], status: .unavailable) }
+        for (node, outcomes) in forgotten { try outcomes.failUnlessAll("\(node) was forgotten") }
     }
 
-    /// Forgetting a node decides nothing about its volumes, so this lists the choices.
+    /// Lists the recovery options for a node's volumes, which forgetting the node does not change.
     private func noteVolumes(on node: String) async {
         do {
             let problems = try await withClient { try await $0.volumes.list(.with { $0.node = node }) }.problems
@@ -122,12 +124,12 @@ struct ClusterForget: Verb {
                     }
                     for (index, service) in definition.services.enumerated() where nodes.contains(service.node ?? "") {
                         definition.services[index].node = nil
-                        console.note("\(app.name).\(service.name): it may run on any node from now on")
+                        console.note("\(app.name).\(service.name): no longer pinned to a node")
                     }
                     var request = ApplicationCreateRequest(definition)
                     request.keepImages = true
                     try await client.application.create(request) { console.noteWaiting($0) }
-                    console.note("\(app.name): created again, without the forgotten nodes")
+                    console.note("\(app.name): redeployed without the forgotten nodes")
                 } catch let error as RPCError {
                     failures.append("\(app.name): \(error.message)")
                 }
@@ -137,7 +139,7 @@ struct ClusterForget: Verb {
         guard !failures.isEmpty else { return }
         let commands = nodes.sorted().map { "sctl cluster forget --move-apps \($0)" }.joined(separator: "; ")
         throw Failure(
-            failures + ["the other apps are moved; to try these again, run: \(commands)"],
+            failures + ["the other apps were moved; to retry these, run: \(commands)"],
             status: .notRunning
         )
     }

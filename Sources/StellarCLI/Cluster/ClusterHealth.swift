@@ -6,11 +6,12 @@ import SwiftProtobuf
 struct ClusterHealth: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "health",
-        abstract: "Show the problems of all nodes; fails if there is one.",
+        abstract: "Check all nodes and volumes for problems.",
         usage: "sctl [global options] cluster health",
         discussion: """
-            A dead node is a problem until it is forgotten; a node that has left is not. A volume is a problem if a service has it \
-            and its primary is missing or unreachable. Diverged data and overdue standby copies are only warnings.
+            Exits with 5 if there is a problem. A node that is down is a problem until you forget it, but a node that \
+            has left is not. A volume is a problem if a service uses it and its primary is missing or unreachable. \
+            Diverged data and overdue standby copies are only warnings.
             """
     )
 
@@ -62,8 +63,8 @@ struct ClusterHealth: Verb {
             }
             if !node.node.conflict.isEmpty {
                 problems.append(
-                    "\(node.node.id): another live node has this name, at \(node.node.conflict); give one of them "
-                        + "another with --node-name"
+                    "\(node.node.id): another live node has this name, at \(node.node.conflict); rename one of them "
+                        + "with --node-name"
                 )
             }
             return problems + node.health.problems.map { "\(node.node.id): \($0)" }

@@ -6,7 +6,7 @@ import StellarPlatform
 struct ClusterInfo: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "info",
-        abstract: "Sum up the cluster and describe each node.",
+        abstract: "Show the cluster's total resources and each node's details.",
         usage: "sctl [global options] cluster info"
     )
 

@@ -4,11 +4,11 @@ import StellarAPI
 struct ClusterLeave: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "leave",
-        abstract: "Take the daemon's node out of the cluster.",
+        abstract: "Make the contacted node leave the cluster.",
         usage: "sctl [global options] cluster leave",
         discussion: """
-            The other nodes list it as left. Its containers continue to run, and its daemon works alone. The node joins \
-            again when its daemon restarts; to remove the node for good, stop the daemon.
+            The other nodes list the node as 'left'. Its containers keep running, and its daemon works on its own. \
+            The node rejoins when its daemon restarts. To remove a node permanently, use 'sctl node remove'.
             """
     )
 

@@ -7,8 +7,21 @@ import SwiftProtobuf
 struct ClusterNodes: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "nodes",
-        abstract: "List the nodes, and the hosts that wait to join.",
-        usage: "sctl [global options] cluster nodes"
+        abstract: "List nodes, and hosts that are waiting to join.",
+        usage: "sctl [global options] cluster nodes",
+        discussion: """
+            STATUS is one of:
+
+              alive         The node responds to pings
+              suspect       A ping failed, and the node has a few seconds to respond
+              dead          The node is down; it is listed until it returns or is forgotten
+              left          The node was stopped or left the cluster; listed for a day
+              unreachable   The node is alive, but its API does not respond
+              waiting       The host needs approval; see 'sctl cluster admit'
+
+            'name also at ADDRESS' means that two live nodes have the same name. Rename one with 'stellar server \
+            --node-name'.
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -7,8 +7,12 @@ import SwiftProtobuf
 struct ClusterPeers: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "peers",
-        abstract: "List configured and remembered peers with the last connection error.",
-        usage: "sctl [global options] cluster peers"
+        abstract: "List known peer addresses and their connection errors.",
+        usage: "sctl [global options] cluster peers",
+        discussion: """
+            DECLARED is 'yes' for peers from the daemon's configuration, and 'no' for peers that it remembers from \
+            earlier connections.
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -6,11 +6,11 @@ import SwiftProtobuf
 struct ClusterRTT: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "rtt",
-        abstract: "Show the round trips between all nodes.",
+        abstract: "Show the round-trip times between all nodes.",
         usage: "sctl [global options] cluster rtt",
         discussion: """
-            Each row is what one node has measured: the time that its pings to the node of the column take there and \
-            back, smoothed. A cell stays empty until there was such a ping: nodes ping one other at a time.
+            Each cell is the smoothed ping time from the row's node to the column's node. A cell is empty until the \
+            first ping between those nodes.
             """
     )
 

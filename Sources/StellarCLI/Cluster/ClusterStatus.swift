@@ -6,11 +6,14 @@ import SwiftProtobuf
 struct ClusterStatus: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "status",
-        abstract: "Show how complete each node's copy of the store is.",
+        abstract: "Show whether each node's copy of the store is up to date.",
         usage: "sctl [global options] cluster status",
         discussion: """
-            Every node has a copy of the store: apps, records, subnets. STATE says whether it has all writes of the \
-            reachable nodes; it fetches missing ones by itself. QUARANTINED counts writes that wait for your decision: see 'cluster quarantine'.
+            Every node has a copy of the store, which holds apps, DNS records and subnets. STATE is 'converged' if \
+            the node has all writes from the reachable nodes. 'behind node-2 (4s)' means that it is missing the last \
+            4 seconds of writes from node-2. Nodes fetch missing writes automatically.
+
+            QUARANTINED counts the writes that need your decision. See 'sctl cluster quarantine'.
             """
     )
 
@@ -48,7 +51,7 @@ struct ClusterStatus: Verb {
         guard !node.behind.isEmpty else { return "converged" }
         return "behind "
             + node.behind.map { lag in
-                guard lag.hasHas else { return "\(lag.origin) (all of it)" }
+                guard lag.hasHas else { return "\(lag.origin) (all writes)" }
                 // The timestamps come from the daemon, so do not trap on overflow.
                 let (seconds, isNonsense) = lag.newest.seconds.subtractingReportingOverflow(lag.has.seconds)
                 return "\(lag.origin) (\(isNonsense ? 1 : max(seconds, 1))s)"
@@ -60,7 +63,7 @@ struct ClusterStatus: Verb {
         nodes.flatMap { node in
             var notes: [String] = []
             if !node.hasStore, !node.node.reason.isEmpty {
-                notes.append("without \(node.node.id) (\(node.node.statusText)): \(node.node.reason)")
+                notes.append("no results from \(node.node.id) (\(node.node.statusText)): \(node.node.reason)")
             }
             if !node.node.conflict.isEmpty {
                 notes.append("\(node.node.id): another live node has this name, at \(node.node.conflict)")
@@ -70,7 +73,8 @@ struct ClusterStatus: Verb {
             }
             return notes
                 + node.store.quarantined.map { write in
-                    "\(node.node.id) has quarantined \(write.key) in \(write.bucket), of \(write.origin): \(write.reason)"
+                    "\(node.node.id) has quarantined \(write.key) in \(write.bucket) from \(write.origin): "
+                        + write.reason
                 }
         }
     }

@@ -11,11 +11,11 @@ extension [ClusterNodeOutcome] {
 
     /// Throws unless the operation succeeded on every node, so that partial success is not mistaken for success.
     ///
-    /// - Parameter what: The start of the summary, which continues with "on 2 of 3 nodes only".
+    /// - Parameter what: The start of the summary, which continues with "on only 2 of 3 nodes".
     func failUnlessAll(_ what: String) throws(Failure) {
         let complaints = complaints
         guard !complaints.isEmpty else { return }
-        let summary = "\(what) on \(done.count) of \(count) nodes only; repeat it when the others are reachable"
+        let summary = "\(what) on only \(done.count) of \(count) nodes; try again when the others are reachable"
         throw Failure(complaints + [summary], status: .unavailable)
     }
 }

@@ -4,26 +4,32 @@ import ArgumentParser
 struct Simulate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "simulate",
-        abstract: "Show what failures would do to apps, without a cluster.",
+        abstract: "Simulate failures without a cluster.",
         usage: "sctl simulate [--svg <file>] <scenario>",
         discussion: """
-            Runs the daemon's own code on simulated hosts, and prints the timeline. A scenario:
+            Runs the daemon's code on simulated nodes, and prints a timeline of what happens to your apps. A scenario \
+            file looks like this:
 
               {"nodes": [{"name": "a"}, {"name": "b", "labels": ["rack=b"]}],
                "apps": ["shop.json"],
                "script": [{"at": "10s", "create": "shop-2.json"},
                           {"at": "15s", "power_off": ["rack=b"]}]}
 
-            Further steps: power_on, kill_daemon, start_daemon, cut_off, reconnect, drain, uncordon, scale, delete, crash.
+            Other script actions are power_on, kill_daemon, start_daemon, cut_off, reconnect, drain, uncordon, scale, \
+            delete and crash.
+
+            EXAMPLES:
+              sctl simulate scenario.json
+              sctl simulate --svg timeline.svg scenario.json
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Option(name: .long, help: ArgumentHelp("Also draw the timeline into this file.", valueName: "file"))
+    @Option(name: .long, help: ArgumentHelp("Also save the timeline as an SVG image.", valueName: "file"))
     var svg: String?
 
-    @Argument(help: "A JSON file with nodes, apps and a script.", completion: .file())
+    @Argument(help: "The scenario file (JSON).", completion: .file())
     var scenario: String
 
     func run() async throws {

@@ -35,7 +35,7 @@ struct Console: Sendable {
         do {
             return try FileBytes.write(bytes, to: STDOUT_FILENO)
         } catch {
-            let line = Failure("the result cannot be written: \(error)").text
+            let line = Failure("cannot write to stdout: \(error)").text
             _ = try? FileBytes.write(Array((line + "\n").utf8), to: STDERR_FILENO)
             exit(SctlExit.failure.rawValue)
         }

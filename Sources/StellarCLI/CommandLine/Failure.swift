@@ -70,7 +70,7 @@ struct Failure: Error, Equatable, JSONMessage {
         let mayBeRefused = endpoint?.tls?.identity != nil && !reason.hasPrefix("cannot connect")
         let advice =
             mayBeRefused
-            ? "the node may be down, or your access may have ended; try again, or name another node with --addr"
+            ? "the node may be down, or your login may no longer be valid; retry, or use another node with --addr"
             : endpoint?.description == StellarEndpoint.defaultAddress
                 ? "set up a server or connect to one with \"sctl cluster init USER@HOST\", or start a daemon here with \"stellar server\""
                 : "start the daemon with \"stellar server\", or choose another node with --addr"
@@ -84,17 +84,17 @@ extension Failure {
         let fix: String? =
             switch error.tls?.code {
             case .untrusted? where endpoint?.isOfLogin == true:
-                "the cluster may have a new authority: log in again, with another file of sctl cluster access grant"
-            case .untrusted?: "name the daemon's authority with --ca FILE, or with --cert FILE alone"
-            case .wrongName?: "give --addr a name that the certificate has, or the daemon a certificate for this one"
-            case .expired?: "renew the daemon's certificate, which it reads without a restart; or set the clock right"
-            case .certificateRequired?: "give one with --cert FILE --key FILE"
+                "the cluster may have a new CA; get a new login file with sctl cluster access grant"
+            case .untrusted?: "pass the daemon's CA certificate with --ca FILE, or with --cert FILE and no --key"
+            case .wrongName?: "use a name from the certificate in --addr, or issue a certificate for this name"
+            case .expired?: "check the clock, or renew the daemon's certificate; no restart is needed"
+            case .certificateRequired?: "pass a client certificate with --cert FILE --key FILE"
             case .refusedAsExpired? where endpoint?.isOfLogin == true:
-                "log in again, with another file of sctl cluster access grant"
+                "get a new login file with sctl cluster access grant, and log in again"
             case .refused? where endpoint?.tls?.identity != nil, .refusedAsExpired?:
-                "the daemon serves certificates of its --tls-client-ca alone; give another one with --cert and --key"
-            case .notTLS?: "the daemon has no --tls-cert: leave out --cert, --key, --ca and --skip-verify"
-            case .tlsRequired?: "give the daemon's authority with --ca FILE, or use its unix socket on its own machine"
+                "pass a valid client certificate from the daemon's --tls-client-ca with --cert and --key"
+            case .notTLS?: "the daemon has no --tls-cert; omit --cert, --key, --ca and --skip-verify"
+            case .tlsRequired?: "pass the daemon's CA certificate with --ca FILE, or use its Unix socket on the node"
             default: nil
             }
         let status: SctlExit =

@@ -7,19 +7,26 @@ struct GlobalOptions: ParsableArguments {
     @Option(
         name: [.long, .customShort("a")],
         help: ArgumentHelp(
-            "The daemon: HOST:PORT, unix:///PATH or ssh://[USER@]HOST. (env: STELLAR_ADDR, default: this machine's daemon, or the context)",
+            "The daemon to connect to: HOST[:PORT], unix:///PATH or ssh://[USER@]HOST. (env: STELLAR_ADDR; "
+                + "default: the local daemon if there is one, otherwise the current context)",
             valueName: "address"
         )
     )
     var addr: String?
 
-    @Option(name: .long, help: ArgumentHelp("The cluster, by its name in 'context list'.", valueName: "name"))
+    @Option(
+        name: .long,
+        help: ArgumentHelp(
+            "The cluster to use, from 'sctl context list'. (env: STELLAR_CONTEXT, which overrides STELLAR_ADDR)",
+            valueName: "name"
+        )
+    )
     var context: String?
 
     @Option(
         name: [.long, .customShort("c")],
         help: ArgumentHelp(
-            "PEM file. Alone: the certificates that the daemon's is verified with. With --key: the client's own.",
+            "The client certificate (PEM). Without --key, this option is the same as --ca.",
             valueName: "file"
         ),
         completion: .file()
@@ -28,7 +35,7 @@ struct GlobalOptions: ParsableArguments {
 
     @Option(
         name: [.long, .customShort("k")],
-        help: ArgumentHelp("PEM file: the key of --cert.", valueName: "file"),
+        help: ArgumentHelp("The private key (PEM) for --cert.", valueName: "file"),
         completion: .file()
     )
     var key: String?
@@ -36,44 +43,47 @@ struct GlobalOptions: ParsableArguments {
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "PEM file: the certificates that the daemon's is verified with, instead of the system's.",
+            "Use TLS, and verify the daemon with these CA certificates (PEM) instead of the system's.",
             valueName: "file"
         ),
         completion: .file()
     )
     var ca: String?
 
-    @Flag(name: .long, help: "Use TLS but accept any certificate. Only for debugging.")
+    @Flag(name: .long, help: "Use TLS without verifying the daemon's certificate. Use this only for debugging.")
     var skipVerify = false
 
     @Option(
         name: [.customLong("output"), .customShort("o")],
-        help: ArgumentHelp("table, wide, json, yaml or name.", valueName: "format")
+        help: ArgumentHelp(
+            "The output format. 'wide' adds columns to 'sctl ps', and 'name' prints one name per line.",
+            valueName: "format"
+        )
     )
     var style: OutputStyle = .table
 
     /// The format that a command should produce. ``OutputStyle/printing(to:quiet:)`` converts JSON to other styles.
     var output: OutputFormat { style == .table || style == .wide ? .table : .json }
 
-    @Flag(name: [.long, .customShort("q")], help: "Print results and errors, and nothing else.")
+    @Flag(name: [.long, .customShort("q")], help: "Print only results and errors.")
     var quiet = false
 
-    @Flag(name: [.long, .customShort("D")], help: "Log what the connection does, on stderr.")
+    @Flag(name: [.long, .customShort("D")], help: "Log connection details to stderr.")
     var debug = false
 
     /// Returns the daemon to connect to, based on the options and the environment.
     ///
     /// - Throws: `Failure` if the options conflict or the address is invalid.
     func endpoint() throws -> StellarEndpoint {
-        guard addr == nil || context == nil else { throw Failure("--addr and --context both name a cluster; keep one") }
+        guard addr == nil || context == nil else { throw Failure("use either --addr or --context, not both") }
         if addr == nil, let name = context ?? environmentVariable("STELLAR_CONTEXT") { return try .context(name) }
         let tls = ClientTLS(certificate: cert, key: key, authorities: ca, skipVerification: skipVerify)
         do throws(ClientTLS.Problem) {
             _ = try tls.configuration()
         } catch {
             switch error {
-            case .keyAlone: throw Failure("--key needs the certificate it belongs to; give it with --cert")
-            case .keyMissing: throw Failure("--cert next to --ca is the client's own; give its key with --key")
+            case .keyAlone: throw Failure("--key requires --cert")
+            case .keyMissing: throw Failure("with --ca, --cert is a client certificate and requires --key")
             }
         }
         let given = addr ?? environmentVariable("STELLAR_ADDR") ?? StellarEndpoint.socket
@@ -82,7 +92,7 @@ struct GlobalOptions: ParsableArguments {
         do {
             return try .known(given ?? StellarEndpoint.defaultAddress, tls: tls)
         } catch {
-            throw Failure("--addr \(error)")
+            throw Failure("--addr: \(error)")
         }
     }
 }

@@ -3,7 +3,7 @@ import StellarCore
 import StellarPlatform
 import Synchronization
 
-/// Another program on this machine.
+/// Runs an external command on this machine.
 struct Program {
     /// The running child, and the signal that was forwarded to it; 0 for none.
     private static let child = Atomic<pid_t>(0)
@@ -22,7 +22,7 @@ struct Program {
 
     /// Runs the program without input, and waits for it. Its output goes to stderr, because stdout is for results.
     ///
-    /// A signal that would end sctl goes to the program instead, so that both can clean up.
+    /// A signal that would terminate sctl is forwarded to the child instead, so that both can clean up.
     ///
     /// - Returns: whether it exited with status 0.
     func run(_ arguments: [String], isQuiet: Bool = false) throws -> Bool {
@@ -56,7 +56,7 @@ struct Program {
             close(outward[0])
             (inward, outward) = ([], [])
         }
-        guard let output else { throw Failure("\(name) printed too much") }
+        guard let output else { throw Failure("\(name) produced too much output") }
         return (status, String(decoding: output, as: UTF8.self))
     }
 

@@ -15,7 +15,7 @@ struct Sctl: AsyncParsableCommand {
               sctl logs -f shop                Follow an app's logs
               sctl scale shop.web 3            Run three replicas of a service
               sctl exec -it shop.web.0 -- sh   Open a shell in a replica
-              sctl rollback shop               Go back to the previous version
+              sctl rollback shop               Roll back to the previous version
               sctl why shop                    Find out why an app is not running
             """,
         groupedSubcommands: [
@@ -59,7 +59,7 @@ struct Sctl: AsyncParsableCommand {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(name: [.long, .customShort("v")], help: "Print the version of sctl and stop.")
+    @Flag(name: [.long, .customShort("v")], help: "Print the sctl version and exit.")
     var version = false
 
     func validate() throws {

@@ -31,19 +31,19 @@ enum SctlExit: Int32, CaseIterable {
 
     var meaning: String {
         switch self {
-        case .ok: "done"
-        case .failure: "other failure, or wrong usage"
-        case .badAppFile: "the app file is not valid"
+        case .ok: "success"
+        case .failure: "general error, or invalid usage"
+        case .badAppFile: "invalid app file or compose file"
         case .unknownCommand: "unknown command"
-        case .notFound: "the named object does not exist"
-        case .unavailable: "the daemon, or a node or service it needs, cannot be reached"
-        case .timedOut: "the deadline expired"
-        case .conflict: "the object exists already, or its state does not allow the operation"
-        case .denied: "not allowed"
-        case .notRunning: "not all of the app is running, its new version was rolled back, or a job failed"
-        case .programNotExecutable: "exec: the program cannot be executed"
-        case .programNotFound: "exec: the program does not exist"
-        case .interrupted: "stopped by Ctrl-C"
+        case .notFound: "not found"
+        case .unavailable: "the daemon, or a node or service that it needs, is unreachable"
+        case .timedOut: "timed out"
+        case .conflict: "conflict: the object already exists, or is in the wrong state"
+        case .denied: "permission denied"
+        case .notRunning: "the app is not ready, the deploy was rolled back, or a job failed"
+        case .programNotExecutable: "exec: the command cannot be executed"
+        case .programNotFound: "exec: command not found"
+        case .interrupted: "interrupted by Ctrl-C"
         }
     }
 

@@ -12,13 +12,14 @@ struct WaitOption: ParsableArguments {
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "'converged': return when every live node has the write. Default: when the contacted node has it.",
-            valueName: "goal"
+            "Wait until every live node has saved the change, not only the contacted node. Exits with 5 on "
+                + "timeout; the change is kept.",
+            valueName: "condition"
         )
     )
     var wait: Goal?
 
-    @Option(name: .long, help: ArgumentHelp("The time limit of --wait.", valueName: "duration"))
+    @Option(name: .long, help: ArgumentHelp("The timeout for --wait.", valueName: "duration"))
     var waitLimit = "30s"
 
     func validate() throws { _ = try limit }
@@ -54,8 +55,8 @@ extension Verb {
         let missing = nodes.filter(\.isMissing).sorted { $0.node < $1.node }
         guard missing.isEmpty else {
             throw Failure(
-                missing.map { "\($0.node) does not have it yet: \($0.reason)" }
-                    + ["the write is kept; these nodes receive it when they are reachable"],
+                missing.map { "\($0.node) does not have the change yet: \($0.reason)" }
+                    + ["the change is saved, and these nodes will receive it when they are reachable"],
                 status: .unavailable
             )
         }

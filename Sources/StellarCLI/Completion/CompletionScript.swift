@@ -4,11 +4,14 @@ import ArgumentParser
 struct CompletionScript: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "completion",
-        abstract: "Print the completion script of a shell.",
+        abstract: "Print a shell completion script.",
         discussion: """
-            bash:  sctl completion bash > /etc/bash_completion.d/sctl
-            zsh:   sctl completion zsh > "${fpath[1]}/_sctl"
-            fish:  sctl completion fish > ~/.config/fish/completions/sctl.fish
+            Save the script in your shell's completion directory, then start a new shell.
+
+            EXAMPLES:
+              sctl completion bash > /etc/bash_completion.d/sctl
+              sctl completion zsh > "${fpath[1]}/_sctl"
+              sctl completion fish > ~/.config/fish/completions/sctl.fish
             """
     )
 
@@ -26,7 +29,7 @@ struct CompletionScript: ParsableCommand {
         }
     }
 
-    @Argument(help: "bash, zsh or fish.")
+    @Argument(help: "The shell to print a script for.")
     var shell: Shell
 
     func run() throws {
@@ -44,7 +47,7 @@ private struct CompletedCommands: ParsableCommand {
 
     @OptionGroup var globals: GlobalOptions
 
-    @Flag(name: [.long, .customShort("v")], help: "Print the version of sctl and stop.")
+    @Flag(name: [.long, .customShort("v")], help: "Print the sctl version and exit.")
     var version = false
 
     struct Apps: ParsableCommand {

@@ -33,7 +33,7 @@ struct ImageArchive {
 
     /// The bytes of a manifest, a configuration or a layer.
     func blob(_ digest: String, size: Int64) throws(Failure) -> Data {
-        guard let blob = blobs[digest] else { throw Failure("the image is incomplete: it lacks \(digest)") }
+        guard let blob = blobs[digest] else { throw Failure("the image is incomplete: \(digest) is missing") }
         guard blob.count == size else {
             throw Failure("the image is corrupt: \(digest) has \(blob.count) bytes instead of \(size)")
         }
@@ -58,7 +58,7 @@ struct ImageArchive {
             ?? standardName.flatMap { $0.hasSlash || $0.contains(":") ? $0 : nil }
     }
 
-    /// Docker's older format has no image manifest, so this makes one.
+    /// Reads Docker's older archive format, and generates the image manifest that it lacks.
     private mutating func readDockerManifest(_ list: JSONNode, files: [String: Data]) throws(Failure) {
         let images = list.arrayElements ?? []
         try Self.requireOne(images.count)

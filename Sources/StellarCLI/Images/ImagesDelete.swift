@@ -5,14 +5,20 @@ import SwiftProtobuf
 struct ImagesDelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
-        abstract: "Remove an image from all nodes, unless an app needs it.",
-        usage: "sctl [global options] images delete <image>"
+        abstract: "Remove an image from all nodes.",
+        usage: "sctl [global options] images delete <image>",
+        discussion: """
+            You cannot remove an image that an app needs.
+
+            EXAMPLES:
+              sctl images rm web:1.3
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     @Argument(
-        help: ArgumentHelp("The name and tag, as in sctl images list.", valueName: "image"),
+        help: ArgumentHelp("The image's name and tag, from 'sctl images list'.", valueName: "image"),
         completion: NameCompletion.images
     )
     var image: String?

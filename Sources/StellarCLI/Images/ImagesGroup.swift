@@ -3,7 +3,7 @@ import ArgumentParser
 struct ImagesGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "images",
-        abstract: "Push, list and remove the images in the cluster.",
+        abstract: "Push, pull, list and remove images.",
         subcommands: [ImagesList.self, ImagesPush.self, ImagesPull.self, ImagesDelete.self, ImagesPrune.self],
         aliases: ["image"]
     )

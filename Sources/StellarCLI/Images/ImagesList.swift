@@ -5,7 +5,7 @@ import StellarCore
 struct ImagesList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the images of all nodes, and the apps that need them.",
+        abstract: "List the images on all nodes, and the apps that need them.",
         usage: "sctl [global options] images list"
     )
 

@@ -5,18 +5,21 @@ import SwiftProtobuf
 struct ImagesPrune: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "prune",
-        abstract: "Remove the images that no app needs, from all nodes.",
+        abstract: "Remove unused images from all nodes.",
         usage: "sctl [global options] images prune [--dry-run]",
         discussion: """
-            Nodes also clean up by themselves. A prune keeps the images of running containers, of deploys in progress and of \
-            the revisions in 'sctl history'. It keeps images that were pushed in the last hour, and images that Stellar did \
-            not bring to a node.
+            Nodes also remove unused images automatically. This command keeps the images of running containers, of \
+            deploys in progress and of the versions in 'sctl history'. It also keeps images that were pushed in the \
+            last hour, and images that were added outside Stellar.
+
+            EXAMPLES:
+              sctl images prune --dry-run
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(help: "Only list the images.")
+    @Flag(help: "List the images without removing them.")
     var dryRun = false
 
     func run() async throws {

@@ -4,9 +4,13 @@ import StellarAPI
 struct ImagesPull: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "pull",
-        abstract: "Pull an image and unpack it, on the contacted node.",
-        usage: "sctl [global options] images pull <image> [--snapshotter <snapshotter>] [--progress <form>]",
+        abstract: "Pull an image on the contacted node.",
+        usage: "sctl [global options] images pull <image> [--snapshotter <snapshotter>] [--progress <mode>]",
         discussion: """
+            Downloads and unpacks the image. A deploy pulls its images automatically, so you rarely need this \
+            command.
+
+            EXAMPLES:
               sctl images pull docker.io/library/redis:alpine
             """
     )
@@ -14,11 +18,14 @@ struct ImagesPull: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var progress: ProgressOption
 
-    @Option(name: .long, help: "Unpack for this snapshotter. (default: the daemon's)")
+    @Option(
+        name: .long,
+        help: "The containerd snapshotter to unpack the image for. (default: the daemon's snapshotter)"
+    )
     var snapshotter = ""
 
     @Argument(
-        help: ArgumentHelp("The full reference, such as docker.io/library/redis:alpine.", valueName: "image"),
+        help: ArgumentHelp("The image reference, such as docker.io/library/redis:alpine.", valueName: "image"),
         completion: NameCompletion.images
     )
     var image: String?
@@ -43,8 +50,9 @@ struct ProgressOption: ParsableArguments {
     @Option(
         name: .long,
         help: ArgumentHelp(
-            "auto (a display on a terminal, lines elsewhere), plain (lines) or none. Goes to stderr.",
-            valueName: "form"
+            "How to show progress on stderr. 'plain' prints a line for each change; 'auto' uses a live display "
+                + "on a terminal.",
+            valueName: "mode"
         )
     )
     var progress: ProgressReporter.Mode = .auto

@@ -9,16 +9,16 @@ import SwiftProtobuf
 struct ImagesPush: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "push",
-        abstract: "Send an image from this machine to the cluster, without a registry.",
+        abstract: "Push a local image to the cluster, without a registry.",
         usage: "sctl [global options] images push <image|archive> [--app <app>] [--name <name>]",
         discussion: """
-            Examples:
-              sctl images push web:1.4                    an image of Docker, Podman or Buildah
-              sctl images push web.tar --name web:1.4     an OCI or Docker archive
-              sctl images push web:1.4 --app shop         only the app shop may use it
+            Uploads only the layers that the cluster does not have. If a push is interrupted, run it again to resume. \
+            Later deploys use the pushed image instead of a registry image with the same name.
 
-            Only the layers that the cluster lacks are sent. If a push is interrupted, run it again to continue. From then \
-            on, a deploy that names the image gets this one instead of the registry's.
+            EXAMPLES:
+              sctl images push web:1.4                 # From Docker, Podman or Buildah
+              sctl images push web.tar --name web:1.4  # From an OCI or Docker archive
+              sctl images push web:1.4 --app shop      # For one app only
             """
     )
 
@@ -35,12 +35,15 @@ struct ImagesPush: Verb {
     var source: String
 
     @Option(
-        help: ArgumentHelp("Push the image for this app only. Required without the role admin.", valueName: "app"),
+        help: ArgumentHelp(
+            "Let only this app use the image. Required unless you have the admin role.",
+            valueName: "app"
+        ),
         completion: NameCompletion.apps
     )
     var app = ""
 
-    @Option(help: ArgumentHelp("The name that app files use. Default: the image's own name.", valueName: "name"))
+    @Option(help: ArgumentHelp("The name to store the image under. (default: the image's own name)", valueName: "name"))
     var name: String?
 
     func run() async throws {

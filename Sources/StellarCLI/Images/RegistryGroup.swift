@@ -7,7 +7,7 @@ import SwiftProtobuf
 struct RegistryGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "registry",
-        abstract: "Log the cluster in to private image registries.",
+        abstract: "Manage credentials for private image registries.",
         subcommands: [RegistryLogin.self, RegistryLogout.self, RegistryList.self]
     )
 }
@@ -15,23 +15,26 @@ struct RegistryGroup: AsyncParsableCommand {
 struct RegistryLogin: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "login",
-        abstract: "Check a registry's credentials, and store them for all nodes.",
+        abstract: "Log all nodes in to a private registry.",
         usage: "sctl [global options] registry login <registry> --username <user>",
         discussion: """
-            Examples:
-              sctl registry login ghcr.io -u alice                 type the password or token at a prompt
-              echo "$TOKEN" | sctl registry login ghcr.io -u ci    read it from stdin
+            Checks the credentials and stores them in the cluster. Anyone who can deploy can then run the images that \
+            these credentials can read, so use a read-only token.
 
-            Anyone who may deploy can then run the images that these credentials can read, so use a read-only token.
+            EXAMPLES:
+              # Prompt for the password or token
+              sctl registry login ghcr.io -u alice
+              # Read it from stdin
+              echo "$TOKEN" | sctl registry login ghcr.io -u ci
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("The registry's host, such as ghcr.io or docker.io.", valueName: "registry"))
+    @Argument(help: ArgumentHelp("The registry's host name, such as ghcr.io or docker.io.", valueName: "registry"))
     var registry: String
 
-    @Option(name: [.long, .customShort("u")], help: ArgumentHelp("The user's name.", valueName: "user"))
+    @Option(name: [.long, .customShort("u")], help: ArgumentHelp("The user name for the registry.", valueName: "user"))
     var username: String
 
     func run() async throws {
@@ -48,12 +51,18 @@ struct RegistryLogout: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logout",
         abstract: "Remove a registry's credentials from the cluster.",
-        usage: "sctl [global options] registry logout <registry>"
+        usage: "sctl [global options] registry logout <registry>",
+        discussion: """
+            Images that nodes have already pulled are not removed.
+
+            EXAMPLES:
+              sctl registry logout ghcr.io
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("The registry's host.", valueName: "registry"))
+    @Argument(help: ArgumentHelp("The registry's host name, from 'sctl registry list'.", valueName: "registry"))
     var registry: String
 
     func run() async throws {

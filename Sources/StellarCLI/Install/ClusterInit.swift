@@ -4,15 +4,16 @@ import StellarAPI
 struct ClusterInit: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "init",
-        abstract: "Install Stellar on a server over SSH, and start a cluster on it.",
+        abstract: "Install Stellar on a server over SSH, and create a cluster.",
         usage:
             "sctl cluster init [--context <name>] [--name <name>] [--advertise-addr <ip>] [--binary <file>] <[user@]host>",
         discussion: """
-            The server needs Debian 12 or Ubuntu 22.04, or a later version, and a user who is root or can run sudo. \
-            Afterwards, sctl on this machine uses the new cluster. It is saved as a context, under the node's name \
-            or the one given with --context.
+            The server needs Debian 12 or later, or Ubuntu 22.04 or later. Connect as root or as a user who can run \
+            sudo. The new cluster becomes your current context, which is named after the node unless you pass \
+            --context.
 
-            It is safe to run this again. For a server that is already a node, it installs nothing and logs you in.
+            It is safe to run this command again. If the server is already a node, it installs nothing and logs you \
+            in.
 
             EXAMPLES:
               sctl cluster init root@203.0.113.7

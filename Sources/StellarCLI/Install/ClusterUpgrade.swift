@@ -7,9 +7,9 @@ struct ClusterUpgrade: Verb {
         abstract: "Upgrade Stellar on all nodes over SSH, one at a time.",
         usage: "sctl [global options] cluster upgrade [--binary <file>] [<node> ...]",
         discussion: """
-            Update Stellar on this machine first: the nodes get the stellar binary that is next to sctl. Containers keep \
-            running. A node that is not healthy within two minutes returns to its previous version, and the upgrade \
-            stops. Nodes that already have the binary are skipped, so it is safe to run this again.
+            Update Stellar on this machine first, because the command installs the stellar binary from the same \
+            directory as sctl. Containers keep running. If a node is not healthy within two minutes, it rolls back \
+            and the upgrade stops. Nodes that are up to date are skipped, so it is safe to run this command again.
 
             EXAMPLES:
               sctl cluster upgrade
@@ -21,7 +21,10 @@ struct ClusterUpgrade: Verb {
     private static let settleTime = 30
 
     @OptionGroup var binary: BinaryOption
-    @Argument(help: ArgumentHelp("Upgrade only these nodes.", valueName: "node"), completion: NameCompletion.nodes)
+    @Argument(
+        help: ArgumentHelp("The nodes to upgrade. (default: all nodes)", valueName: "node"),
+        completion: NameCompletion.nodes
+    )
     var nodes: [String] = []
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
@@ -32,7 +35,7 @@ struct ClusterUpgrade: Verb {
             throw Failure("there is no node \(unknown); see: sctl cluster nodes", status: .notFound)
         }
         let chosen = members.filter { nodes.isEmpty || nodes.contains($0.id) }.sorted { $0.id < $1.id }
-        // A node that is down goes first, because the new version may be its repair.
+        // Upgrade nodes that are down first, because the new version may fix them.
         let ordered = chosen.filter { $0.nodeStatus != .alive } + chosen.filter { $0.nodeStatus == .alive }
         let outdated = try ordered.compactMap { node in
             try connectIfOutdated(node, at: try context.host(of: node.id), binary: binary).map {
@@ -53,7 +56,7 @@ struct ClusterUpgrade: Verb {
             }
         }
         guard !outdated.isEmpty else {
-            return report("", "unchanged", "Nothing to upgrade: the nodes have this binary.")
+            return report("", "unchanged", "Nothing to upgrade: the nodes already have this binary.")
         }
         try await waitForAllNodes(context)
         report("", "upgraded", "Upgraded \(outdated.count.nodes).")

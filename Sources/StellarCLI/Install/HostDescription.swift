@@ -98,7 +98,7 @@ struct HostDescription {
         }
         for port in [NodeConfiguration.apiPort, NodeConfiguration.gossipPort] {
             guard let process = listener(on: port), process != "stellar" else { continue }
-            found.append("Stellar needs port \(port), which \(process) is using; stop that program")
+            found.append("Stellar needs port \(port), which \(process) is using; stop that process")
         }
         return found.map { "\(host): \($0)" }
     }

@@ -8,14 +8,16 @@ struct NodeAdd: Verb {
         abstract: "Install Stellar on a server over SSH, and add it to the cluster.",
         usage: "sctl [global options] node add [--name <name>] [--advertise-addr <ip>] [--binary <file>] <[user@]host>",
         discussion: """
-            The nodes must reach each other on ports 9000/tcp, 7946/tcp and 7946/udp. Unless they all share a private \
-            network, they also need 51820/udp: the whole cluster then switches to WireGuard, which interrupts traffic \
-            between nodes for a few seconds.
+            The nodes must be able to reach each other on ports 9000/tcp, 7946/tcp and 7946/udp. Unless they all \
+            share a private network, they also need 51820/udp. In that case the whole cluster switches to WireGuard, \
+            which interrupts traffic between nodes for a few seconds.
 
-            It is safe to run this again. For a server that is already in the cluster, it records the SSH address.
+            It is safe to run this command again. If the server is already in the cluster, it only saves the SSH \
+            address.
 
             EXAMPLES:
               sctl node add root@203.0.113.8
+              sctl node add ubuntu@203.0.113.9 --name node-3
             """
     )
 
@@ -80,7 +82,7 @@ private struct Enrollment {
         }
         if installer.isNew, isListed {
             let name = installer.name
-            let advice = live.contains(name) ? "" : ", or give that node up with: sctl cluster remove \(name)"
+            let advice = live.contains(name) ? "" : ", or remove that node with: sctl cluster remove \(name)"
             throw Failure(
                 "the cluster already has a node \(name); choose another name with --name\(advice)",
                 status: .conflict
@@ -116,7 +118,7 @@ private struct Enrollment {
         let advice = "\(installer.name) has joined. To keep apps off it meanwhile: sctl node drain \(installer.name)"
         if overlay == "routes" {
             // Many cloud networks drop packets from addresses that they did not assign.
-            console.note("This network does not carry the containers' packets directly")
+            console.note("This network cannot route container traffic directly")
             overlay = "wireguard"
             do { try applyOverlay() } catch var failure as Failure {
                 failure.notes.append(advice)
@@ -125,7 +127,7 @@ private struct Enrollment {
             guard try await !containersReachPeer() else { return }
         }
         throw Failure(
-            "containers on \(installer.name) cannot reach those on \(peer.node); see: sctl cluster health",
+            "containers on \(installer.name) cannot reach containers on \(peer.node); see: sctl cluster health",
             status: .unavailable,
             notes: [advice]
         )

@@ -5,7 +5,10 @@ import StellarRPC
 
 struct BinaryOption: ParsableArguments {
     @Option(
-        help: ArgumentHelp("The Linux binary to install (default: the stellar next to sctl).", valueName: "file"),
+        help: ArgumentHelp(
+            "The Linux binary to install. (default: the stellar binary in the same directory as sctl)",
+            valueName: "file"
+        ),
         completion: .file()
     )
     var binary: String?

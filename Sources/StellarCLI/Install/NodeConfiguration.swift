@@ -44,7 +44,7 @@ struct NodeConfiguration: Equatable {
         set("Peers", to: address.map { JSONNode(.array([JSONNode(.string("\($0):\(Self.gossipPort)"))])) })
     }
 
-    /// Takes over another node's settings, except those that describe that node alone.
+    /// Copies another node's settings, except the node-specific ones.
     mutating func inherit(from other: NodeConfiguration) {
         var shared = other
         for name in Self.perNode { shared.set(name, to: nil) }

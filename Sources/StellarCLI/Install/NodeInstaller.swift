@@ -8,12 +8,13 @@ struct InstallOptions: ParsableArguments {
     @Argument(help: ArgumentHelp("The server: [USER@]HOST[:PORT], or a host from your SSH config.", valueName: "host"))
     var host: String
 
-    @Option(help: ArgumentHelp("The node's name (default: the server's host name).", valueName: "name"))
+    @Option(help: ArgumentHelp("The node's name. (default: the server's host name)", valueName: "name"))
     var name: String?
 
     @Option(
         help: ArgumentHelp(
-            "The IPv4 address at which other nodes reach this one, such as its public address behind NAT (default: detected).",
+            "The IPv4 address that other nodes use to reach this node, such as its public address behind NAT. "
+                + "(default: detected)",
             valueName: "ip"
         )
     )

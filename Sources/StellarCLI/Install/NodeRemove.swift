@@ -5,21 +5,25 @@ import SwiftProtobuf
 struct NodeRemove: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "remove",
-        abstract: "Move a node's replicas and volumes away, and take it out of the cluster.",
+        abstract: "Drain a node and remove it from the cluster.",
         usage: "sctl [global options] node remove [--uninstall] <node>",
         discussion: """
-            This connects to the node over SSH, and stops Stellar there. It fails if a volume or a replica cannot move. \
-            It never deletes data. For a server that is gone, use 'sctl cluster remove'.
+            Moves the node's replicas and volumes to other nodes, and then stops Stellar on it over SSH. The command \
+            fails if a volume or a replica cannot move, and it never deletes data. If the server no longer exists, \
+            use 'sctl cluster remove'.
 
             EXAMPLES:
-              sctl node remove web-2 --uninstall
+              sctl node remove node-2
+              sctl node remove node-2 --uninstall
             """
     )
 
     @OptionGroup var argument: NodeArgument
     @Flag(
-        help:
-            "Also remove the binary, the service and the firewall rules. The data moves to /var/lib/stellar/removed-DATE."
+        help: ArgumentHelp(
+            "Also remove the binary, the systemd unit and the firewall rules. Data is moved to "
+                + "/var/lib/stellar/removed-DATE."
+        )
     )
     var uninstall = false
     @OptionGroup(title: "Global options") var globals: GlobalOptions

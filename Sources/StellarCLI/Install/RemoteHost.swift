@@ -109,7 +109,7 @@ final class RemoteHost {
         }
     }
 
-    /// The shell's startup files may print something before the command does.
+    /// Returns a command's last line of output, because shell startup files may print something before it.
     private func lastLine(of command: String) throws -> String {
         String(try ssh(command).output.split(whereSeparator: \.isNewline).last ?? "")
     }

@@ -10,18 +10,21 @@ struct JobList: Verb {
         abstract: "List jobs, or the recent runs of one job.",
         usage: "sctl [global options] jobs list [<name>]",
         discussion: """
-            Examples:
-              sctl jobs list              all jobs, with their next and last run
-              sctl jobs list shop         the jobs of one app
-              sctl jobs list shop.backup  the recent runs of one job
+            Shows each job's schedule, next run and last result. Services with pre_start steps are listed too.
 
-            Services with pre_start steps are listed too.
+            EXAMPLES:
+              sctl jobs list              # List all jobs
+              sctl jobs list shop         # List the jobs of one app
+              sctl jobs list shop.backup  # List the recent runs of one job
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("APP or APP.SERVICE.", valueName: "name"), completion: NameCompletion.jobs)
+    @Argument(
+        help: ArgumentHelp("The app or job: APP or APP.SERVICE. (default: all jobs)", valueName: "name"),
+        completion: NameCompletion.jobs
+    )
     var name = ""
 
     func run() async throws {

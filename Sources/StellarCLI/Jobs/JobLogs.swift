@@ -6,26 +6,30 @@ import SwiftProtobuf
 struct JobLogs: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logs",
-        abstract: "Show the output of a job's run or of a pre_start step.",
+        abstract: "Show the logs of a job run or a pre_start step.",
         usage: "sctl [global options] jobs logs <name> [--run <number>] [-f] [-t]",
         discussion: """
-            Examples:
-              sctl jobs logs shop.backup           the latest run
-              sctl jobs logs shop.backup --run 41  an earlier run
+            A node keeps a run's log for up to seven days. After that, or if the node is unreachable, only the last \
+            20 lines are available.
 
-            If the log has been deleted or its node is unreachable, the last 20 lines are shown.
+            EXAMPLES:
+              sctl jobs logs shop.backup           # Show the latest run
+              sctl jobs logs shop.backup --run 41  # Show an earlier run
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Option(name: .customLong("run"), help: ArgumentHelp("The run to show. Default: the latest.", valueName: "number"))
+    @Option(
+        name: .customLong("run"),
+        help: ArgumentHelp("The number of the run to show. (default: the latest run)", valueName: "number")
+    )
     var number: UInt32?
 
-    @Flag(name: [.long, .customShort("f")], help: "Keep showing output until the run has finished.")
+    @Flag(name: [.long, .customShort("f")], help: "Follow the log until the run finishes.")
     var follow = false
 
-    @Flag(name: [.long, .customShort("t")], help: "Show the time of each line.")
+    @Flag(name: [.long, .customShort("t")], help: "Show timestamps.")
     var timestamps = false
 
     @Argument(help: JobsGroup.nameHelp, completion: NameCompletion.jobs)

@@ -6,13 +6,15 @@ import SwiftProtobuf
 struct JobStart: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "run",
-        abstract: "Run a job now, show its output and wait for the result.",
+        abstract: "Run a job now and wait for the result.",
         usage: "sctl [global options] jobs run <name>",
         discussion: """
-            Example:
-              sctl jobs run shop.backup
+            Shows the job's output, and waits for any retries. Exits with 0 if the run succeeds, 9 if it fails, and 7 \
+            if the job is stopped or already running. Ctrl-C does not stop the run; use 'sctl jobs logs -f' to follow \
+            it again.
 
-            Exits with 0 if the run succeeded, and with 9 if it failed. The run continues if you press Ctrl-C.
+            EXAMPLES:
+              sctl jobs run shop.backup
             """
     )
 

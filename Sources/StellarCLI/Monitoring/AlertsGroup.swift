@@ -17,8 +17,9 @@ struct AlertsAdd: Verb {
         abstract: "Send alerts to a webhook, Slack or ntfy.",
         usage: "sctl [global options] alerts add <url> [--format <format>]",
         discussion: """
-            An alert is sent when a problem has lasted 30 seconds, and again when it is resolved. A heartbeat URL gets \
-            a GET request every minute instead, so that another service can warn you if all nodes are down.
+            Stellar sends an alert when a problem has lasted 30 seconds, and again when it is resolved. With the \
+            heartbeat format, it sends a GET request every minute instead, so that an external service can warn you \
+            if all nodes are down.
 
             EXAMPLES:
               sctl alerts add https://ntfy.sh/my-secret-topic
@@ -32,7 +33,9 @@ struct AlertsAdd: Verb {
     }
 
     @Argument(help: "The receiver's URL. It is stored encrypted, and never shown again.") var url: String
-    @Option(help: "What to send. The default is slack for hooks.slack.com, ntfy for ntfy.* hosts, and otherwise json.")
+    @Option(
+        help: "The message format. Defaults to slack for hooks.slack.com, ntfy for ntfy.* hosts, and otherwise json."
+    )
     var format: Format?
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
@@ -50,7 +53,7 @@ struct AlertsAdd: Verb {
 struct AlertsList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the current alerts, and where they are sent.",
+        abstract: "List the current alerts and their receivers.",
         usage: "sctl [global options] alerts list"
     )
 
@@ -76,10 +79,16 @@ struct AlertsTest: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "test",
         abstract: "Send a test notification.",
-        usage: "sctl [global options] alerts test [<receiver>]"
+        usage: "sctl [global options] alerts test [<receiver>]",
+        discussion: """
+            Reports an error for each receiver that does not accept the notification.
+
+            EXAMPLES:
+              sctl alerts test
+            """
     )
 
-    @Argument(help: "The receiver's name in 'alerts list' (default: all).") var receiver: String?
+    @Argument(help: "The receiver's name, from 'sctl alerts list'. (default: all receivers)") var receiver: String?
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {
@@ -106,10 +115,16 @@ struct AlertsRemove: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "remove",
         abstract: "Stop sending alerts to a receiver.",
-        usage: "sctl [global options] alerts remove <receiver>"
+        usage: "sctl [global options] alerts remove <receiver>",
+        discussion: """
+            Removes the receiver from all nodes. To add it again, you need its URL.
+
+            EXAMPLES:
+              sctl alerts remove RECEIVER
+            """
     )
 
-    @Argument(help: "The receiver's name in 'alerts list'.") var receiver: String
+    @Argument(help: "The receiver's name, from 'sctl alerts list'.") var receiver: String
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func run() async throws {

@@ -9,26 +9,32 @@ import Synchronization
 struct Dashboard: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "dashboard",
-        abstract: "Open the web dashboard, logged in with your role.",
+        abstract: "Open the web dashboard.",
         usage: "sctl [global options] dashboard [--port <port> | --link | --publish <host> | --unpublish]",
         discussion: """
-            The page is served through a local tunnel until you press Ctrl-C, so the nodes need no extra open port. \
-            A login link works once, within five minutes. The session lasts 12 hours.
+            Serves the dashboard through a local tunnel until you press Ctrl-C, so the nodes need no extra open port. \
+            You are logged in with your current role. A login link works once and expires after five minutes. A \
+            session lasts 12 hours.
 
             EXAMPLES:
-              sctl dashboard                                 Open it in a browser
-              sctl dashboard --publish stellar.example.com   Serve it over HTTPS from every node
-              sctl dashboard --link                          Print a login link for the published page
+              sctl dashboard                                # Open it in a browser
+              sctl dashboard --publish stellar.example.com  # Serve it over HTTPS
+              sctl dashboard --link                         # Print a login link
             """
     )
 
-    @Option(help: ArgumentHelp("The tunnel's local port (default: any free port).", valueName: "port"))
+    @Option(help: ArgumentHelp("The tunnel's local port. (default: any free port)", valueName: "port"))
     var port: UInt16?
-    @Flag(help: "Print the tunnel's link without opening a browser.") var noOpen = false
+    @Flag(help: "Print the link without opening a browser.") var noOpen = false
     @Flag(help: "Print a login link for the published dashboard, and exit.") var link = false
-    @Option(help: ArgumentHelp("Serve the dashboard under this host name. Needs the role admin.", valueName: "host"))
+    @Option(
+        help: ArgumentHelp(
+            "Serve the dashboard from every node at this host name. Requires the admin role.",
+            valueName: "host"
+        )
+    )
     var publish: String?
-    @Flag(help: "Stop serving it under a host name, and end the sessions there.") var unpublish = false
+    @Flag(help: "Stop serving the published dashboard, and end its sessions.") var unpublish = false
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     func validate() throws {
@@ -101,7 +107,7 @@ private final class Tunnel: Sendable {
     /// A node that takes longer to answer is considered lost.
     static let responseLimit = Duration.seconds(5)
 
-    /// Takes the connections for the current node.
+    /// The queue of connections for the current node.
     private let current = Mutex<AsyncStream<ForwardedConnection>.Continuation?>(nil)
 
     /// Sends new connections to a node until it stops responding. Then it cancels them, so that closing the client does not

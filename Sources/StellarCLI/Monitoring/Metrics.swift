@@ -7,11 +7,16 @@ struct Metrics: Verb {
         commandName: "metrics",
         abstract: "Print a node's metrics in the Prometheus format.",
         usage: "sctl [global options] metrics [--node <node>]",
-        discussion: "Prometheus can scrape the same text from https://NODE:9001/metrics. See Docs/Monitoring.md."
+        discussion: """
+            Prometheus can scrape the same metrics from https://NODE:9001/metrics. See Docs/Guides/Monitoring.md.
+
+            EXAMPLES:
+              sctl metrics --node node-2
+            """
     )
 
     @Option(
-        help: ArgumentHelp("The node (default: the one that sctl connects to).", valueName: "node"),
+        help: ArgumentHelp("The node to get metrics from. (default: the contacted node)", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?

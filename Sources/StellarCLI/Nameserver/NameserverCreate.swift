@@ -5,11 +5,13 @@ import StellarCore
 struct NameserverCreate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "create",
-        abstract: "Set the record of a name; replaces its earlier ones.",
+        abstract: "Create or replace a DNS record.",
         usage: "sctl [global options] nameserver create <name> <value> [--type <type>] [--ttl <seconds>] [--add]",
         discussion: """
-            *.dev.internal stands for all names below dev.internal that have no record.
+            The record replaces the name's existing records unless you pass --add. A wildcard such as *.dev.internal \
+            matches every name under dev.internal that has no record of its own.
 
+            EXAMPLES:
               sctl nameserver create printer.internal 10.0.1.9
               sctl nameserver create mail.internal "10 mx.example.org" --type MX
             """
@@ -19,33 +21,33 @@ struct NameserverCreate: Verb {
     @OptionGroup var record: RecordTypeOption
     @OptionGroup var waiting: WaitOption
 
-    @Option(name: .long, help: ArgumentHelp("How long clients may keep the record.", valueName: "seconds"))
+    @Option(name: .long, help: ArgumentHelp("How long clients may cache the record.", valueName: "seconds"))
     var ttl: UInt32 = 0
 
-    @Flag(name: .long, help: "Keep the name's other records.")
+    @Flag(name: .long, help: "Keep the name's existing records.")
     var add = false
 
-    @Option(name: .long, help: "SRV: the port.")
+    @Option(name: .long, help: "The port, for an SRV record.")
     var port: UInt16?
 
-    @Option(name: .long, help: "SRV: the service, such as web.")
+    @Option(name: .long, help: "The service name, such as web, for an SRV record.")
     var service: String?
 
-    @Option(name: .long, help: "SRV: tcp, udp or http.")
+    @Option(name: .long, help: "The protocol for an SRV record: tcp, udp or http.")
     var `protocol` = "tcp"
 
-    @Option(name: .long, help: "SRV: lower is tried first.")
+    @Option(name: .long, help: "The priority of an SRV record. Clients try lower values first.")
     var priority: UInt16 = 0
 
-    @Option(name: .long, help: "SRV: the share among equals.")
+    @Option(name: .long, help: "The relative weight of an SRV record among those with the same priority.")
     var weight: UInt16 = 0
 
-    @Argument(help: ArgumentHelp("The name, such as db.stellar.", valueName: "name"))
+    @Argument(help: ArgumentHelp("The DNS name, such as db.stellar.", valueName: "name"))
     var name: String?
 
     @Argument(
         help: ArgumentHelp(
-            "An address for A and AAAA, a name for CNAME, MX ('10 mail.stellar') and SRV, a text for TXT.",
+            "An IP address (A, AAAA), a DNS name (CNAME, SRV), a preference and a DNS name (MX), or text (TXT, CAA).",
             valueName: "value"
         )
     )
@@ -62,7 +64,7 @@ struct NameserverCreate: Verb {
                 throw ValidationError("unsupported record type \"\(record.type)\"")
             }
             if kind == .a, IPv4Address(value) == nil {
-                throw ValidationError("\(value) is not an IPv4 address, which an A record holds (such as 172.16.0.10)")
+                throw ValidationError("\(value) is not an IPv4 address; an A record needs one, such as 172.16.0.10")
             }
             return Record(type: kind, name: name, value: value, options: try options(of: kind), timeToLive: ttl)
         }

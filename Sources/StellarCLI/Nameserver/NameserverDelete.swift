@@ -4,15 +4,22 @@ import StellarAPI
 struct NameserverDelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete",
-        abstract: "Remove the records of one type from a name.",
-        usage: "sctl [global options] nameserver delete <name> [--type <type>]"
+        abstract: "Remove DNS records.",
+        usage: "sctl [global options] nameserver delete <name> [--type <type>]",
+        discussion: """
+            Removes the name's records of one type, and keeps the others.
+
+            EXAMPLES:
+              sctl nameserver delete printer.internal
+              sctl nameserver delete mail.internal --type MX
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var record: RecordTypeOption
     @OptionGroup var waiting: WaitOption
 
-    @Argument(help: ArgumentHelp("The name, without a dot at its end.", valueName: "name"))
+    @Argument(help: ArgumentHelp("The DNS name, without a trailing dot.", valueName: "name"))
     var name: String?
 
     func validate() throws { _ = try arguments }

@@ -4,7 +4,7 @@ import StellarAPI
 struct NameserverGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "nameserver",
-        abstract: "DNS records of the cluster.",
+        abstract: "Manage the cluster's DNS records.",
         subcommands: [
             NameserverList.self, NameserverLookup.self, NameserverCreate.self, NameserverDelete.self,
         ]
@@ -15,7 +15,7 @@ struct NameserverGroup: AsyncParsableCommand {
 struct RecordTypeOption: ParsableArguments {
     @Option(
         name: [.long, .customShort("t")],
-        help: ArgumentHelp("A, AAAA, CNAME, TXT, SRV, MX or CAA.", valueName: "type"),
+        help: ArgumentHelp("The record type: A, AAAA, CNAME, TXT, SRV, MX or CAA.", valueName: "type"),
         completion: .list(["A", "AAAA", "CNAME", "TXT", "SRV", "MX", "CAA"])
     )
     var type = "A"

@@ -6,11 +6,14 @@ import SwiftProtobuf
 struct NameserverList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the DNS records.",
+        abstract: "List DNS records.",
         usage: "sctl [global options] nameserver list [--type <type>]",
         discussion: """
-            A service's name is listed with the addresses of its serving replicas. It resolves to a stable address
-            that is forwarded to them; to see that address, run sctl nameserver lookup.
+            A service's name is listed with the IP addresses of its serving replicas. The name itself resolves to a \
+            stable address that forwards to them. To see that address, use 'sctl nameserver lookup'.
+
+            EXAMPLES:
+              sctl nameserver list --type SRV
             """
     )
 
@@ -18,7 +21,7 @@ struct NameserverList: Verb {
 
     @Option(
         name: [.long, .customShort("t")],
-        help: ArgumentHelp("List only this type: A, AAAA, CNAME, TXT, SRV, MX or CAA.", valueName: "type")
+        help: ArgumentHelp("List only records of this type: A, AAAA, CNAME, TXT, SRV, MX or CAA.", valueName: "type")
     )
     var type: String?
 

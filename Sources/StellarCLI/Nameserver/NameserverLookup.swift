@@ -5,20 +5,30 @@ import SwiftProtobuf
 struct NameserverLookup: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "lookup",
-        abstract: "Resolve a name as a container does, and say where the answer is from.",
+        abstract: "Resolve a DNS name as a container would.",
         usage: "sctl [global options] nameserver lookup <name> [--type <type>] [--app <app>]",
-        discussion: "The nameserver of the contacted node responds. The exit code is 4 if it has no such record."
+        discussion: """
+            Queries the contacted node's nameserver, and explains where the answer came from. Exits with 4 if there \
+            is no such record.
+
+            EXAMPLES:
+              sctl nameserver lookup shop.redis.stellar
+              sctl nameserver lookup redis --app shop
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Option(name: [.long, .customShort("t")], help: ArgumentHelp("A, AAAA, SRV and others.", valueName: "type"))
+    @Option(
+        name: [.long, .customShort("t")],
+        help: ArgumentHelp("The record type, such as A, AAAA or SRV.", valueName: "type")
+    )
     var type = "A"
 
-    @Option(help: "Resolve as a container of this app, which finds its own services by short names.")
+    @Option(help: "Resolve the name from inside this app, so that short service names work.")
     var app = ""
 
-    @Argument(help: ArgumentHelp("The name, such as shop.redis.stellar or, with --app, redis.", valueName: "name"))
+    @Argument(help: ArgumentHelp("The DNS name to resolve.", valueName: "name"))
     var name: String?
 
     func validate() throws {

@@ -5,8 +5,9 @@ import StellarPlatform
 struct NetworkInspect: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "inspect",
-        abstract: "Show the whole network: the overlay, all claims and all routes.",
-        usage: "sctl [global options] network inspect"
+        abstract: "Show the details of the overlay, subnets and routes.",
+        usage: "sctl [global options] network inspect",
+        discussion: "Shows the network as the contacted node sees it. Use '-o json' to see all fields."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -23,7 +24,7 @@ struct NetworkInspect: Verb {
     static func text(_ overview: NetworkOverviewResponse, now: Int64) -> String {
         var lines = ["network    \(overview.network)", "contacted  \(overview.node)"]
         let tunnel = overview.vxlanID > 0 ? ", id \(overview.vxlanID), UDP port \(overview.vxlanPort)" : ""
-        let size = overview.mtu > 0 ? ", packets of \(overview.mtu) bytes" : ""
+        let size = overview.mtu > 0 ? ", MTU \(overview.mtu)" : ""
         lines.append("overlay    \(overview.overlay)\(tunnel)\(size)")
         if !overview.waiting.isEmpty { lines.append("waiting    \(overview.waiting)") }
         for claim in overview.claims {

@@ -4,11 +4,14 @@ import StellarAPI
 struct NetworkList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the subnets of all nodes, and the contacted node's routes to them.",
+        abstract: "List each node's subnet and the route to it.",
         usage: "sctl [global options] network list",
         discussion: """
-            STATE is held, confirming (not all nodes have the claim yet; no container starts on it) or disputed \
-            (another node's claim is older; this one moves). ROUTE is the route from the contacted node.
+            ROUTE is the route from the contacted node. STATE is one of:
+
+              held         The node owns the subnet
+              confirming   Not all nodes have seen the claim; containers cannot start yet
+              disputed     Another node claimed the subnet first, so this node will move
             """
     )
 
@@ -21,7 +24,7 @@ struct NetworkList: Verb {
         case .json: console.print(overview.claims.jsonText)
         }
         for part in overview.foreign {
-            console.note("\(overview.node) leaves out \(part), which its host uses itself")
+            console.note("\(overview.node) does not use \(part) for containers, because its host already uses it")
         }
         if !overview.waiting.isEmpty { console.note("\(overview.node): \(overview.waiting)") }
     }
@@ -41,7 +44,7 @@ extension NetworkClaim {
     /// Describes the route from the contacted node, `answering`, to this subnet.
     fileprivate func routeText(from answering: String) -> String {
         if node == answering { return "here" }
-        guard hasRoute else { return claimState == .held ? "its address is not known yet" : "" }
+        guard hasRoute else { return claimState == .held ? "node address not known yet" : "" }
         return route.problem.isEmpty ? "via \(route.gateway)" : "missing: \(route.problem)"
     }
 }

@@ -5,11 +5,11 @@ import StellarCore
 struct Ports: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "ports",
-        abstract: "List the ports of nodes that lead to containers.",
+        abstract: "List published ports.",
         usage: "sctl [global options] ports",
         discussion: """
-            A port of mode host is on the nodes that run a replica, and leads to those; one of mode mesh is on all nodes, \
-            and leads to all replicas.
+            In host mode, a port is open on each node that runs a replica, and forwards to that node's replicas. In \
+            mesh mode, it is open on all nodes and forwards to all replicas.
             """
     )
 
@@ -22,7 +22,7 @@ struct Ports: Verb {
         case .json: console.print(ports.jsonText)
         }
         for port in ports where !port.problem.isEmpty {
-            console.note("the contacted node does not have \(port.port): \(port.problem)")
+            console.note("port \(port.port) is not open on the contacted node: \(port.problem)")
         }
     }
 

@@ -6,12 +6,24 @@ struct Doctor: Verb {
         commandName: "doctor",
         abstract: "Check whether this machine can run as a node.",
         usage: "sctl doctor [--config <file>]",
-        discussion: "Run it as root. To check a server instead, run: ssh root@HOST stellar doctor"
+        discussion: """
+            Run this command as root. It always checks the local machine, and changes nothing.
+
+            EXAMPLES:
+              sudo sctl doctor              # Check this machine
+              ssh root@HOST stellar doctor  # Check a server
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Option(name: .long, help: ArgumentHelp("The daemon's configuration file.", valueName: "file"))
+    @Option(
+        name: .long,
+        help: ArgumentHelp(
+            "The daemon's configuration file. (default: the running daemon's settings, or /etc/stellar.json)",
+            valueName: "file"
+        )
+    )
     var config: String?
 
     func run() async throws {

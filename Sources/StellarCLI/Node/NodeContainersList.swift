@@ -4,8 +4,14 @@ import StellarAPI
 struct NodeContainersList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the node's containers.",
-        usage: "sctl [global options] node containers list [--filter <filter> ...]"
+        abstract: "List the containers on the contacted node.",
+        usage: "sctl [global options] node containers list [--filter <filter> ...]",
+        discussion: """
+            To list the containers on all nodes, use 'sctl cluster containers'.
+
+            EXAMPLES:
+              sctl node containers list --filter 'labels."stellar.io/application"==shop'
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -4,13 +4,19 @@ import StellarAPI
 struct NodeContainersRestart: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "restart",
-        abstract: "Stop a container if it runs and start it again.",
-        usage: "sctl [global options] node containers restart <id>"
+        abstract: "Restart a container on the contacted node.",
+        usage: "sctl [global options] node containers restart <id>",
+        discussion: """
+            To restart a replica on any node, use 'sctl restart'.
+
+            EXAMPLES:
+              sctl node containers restart shop.web.0
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: ArgumentHelp("APP.SERVICE.REPLICA.", valueName: "id"))
+    @Argument(help: ArgumentHelp("The container's ID: APP.SERVICE.REPLICA.", valueName: "id"))
     var id: String?
 
     func validate() throws { _ = try ContainerIDArgument.required(id) }

@@ -7,27 +7,36 @@ import SwiftProtobuf
 struct NodeDrain: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "drain",
-        abstract: "Move all replicas of a node to others; then it can be stopped.",
+        abstract: "Move all replicas off a node.",
         usage: "sctl [global options] node drain <node> [--with-volumes] [--deadline <duration>]",
         discussion: """
-            Each replica is ready on its new node before the old one stops, unless its service stops first. The node gets no new \
-            replicas until 'sctl node uncordon'. Ctrl-C does not stop the drain, but cancels a volume move.
+            Each replica becomes ready on its new node before the old one stops, unless its service has to stop \
+            first. The node gets no new replicas until you run 'sctl node uncordon'. Ctrl-C does not stop the drain, \
+            but it cancels a volume move.
 
-            Replicas with volumes move only with --with-volumes. Replicas that have writable bind mounts, or that the app file \
-            pins to the node, do not move. If any replica stays, the exit code is \(SctlExit.conflict.rawValue); those of global \
-            services do not count.
+            Replicas with volumes move only if you pass --with-volumes. Replicas that have writable bind mounts or \
+            are pinned to the node never move. If a replica cannot move, the command exits with \
+            \(SctlExit.conflict.rawValue). Replicas of global services do not count.
+
+            EXAMPLES:
+              sctl node drain node-2
+              sctl node drain node-2 --with-volumes
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: NodeArgument
 
-    @Flag(help: "Also move the volumes of running and stopped services. Unused volumes stay.")
+    @Flag(help: "Also move the volumes of running and stopped services. Unused volumes and copies stay.")
     var withVolumes = false
 
     @Option(
         name: .long,
-        help: ArgumentHelp("How long to wait for the replicas, after the volumes have moved.", valueName: "duration")
+        help: ArgumentHelp(
+            "How long to wait for replicas to move, not counting volume moves. On timeout, the command exits "
+                + "with 9 and the moves continue.",
+            valueName: "duration"
+        )
     )
     var deadline = "10m"
 
@@ -70,7 +79,7 @@ struct NodeDrain: Verb {
                 .singleLine
         }
         guard late.isEmpty else {
-            throw Failure(failures + late + ["\(node) is not empty yet; the moves go on"], status: .notRunning)
+            throw Failure(failures + late + ["\(node) is not empty yet; the moves continue"], status: .notRunning)
         }
         let staying = left.filter { !$0.global }.map(\.id)
         guard staying.isEmpty else {
@@ -97,7 +106,7 @@ struct NodeDrain: Verb {
             var shown = Set<String>()
             while state.replicas.contains(where: \.staysBecause.isEmpty), .now < end {
                 for replica in state.replicas where !replica.target.isEmpty && shown.insert(replica.id).inserted {
-                    console.note("\(replica.id) goes to \(replica.target)".singleLine)
+                    console.note("moving \(replica.id) to \(replica.target)".singleLine)
                 }
                 try await Task.sleep(for: .milliseconds(500))
                 state = try await client.cluster.schedule(node, .none)

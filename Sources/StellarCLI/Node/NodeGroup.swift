@@ -14,7 +14,7 @@ struct NodeGroup: AsyncParsableCommand {
 struct NodeContainersGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "containers",
-        abstract: "The node's containers.",
+        abstract: "Manage the containers on the contacted node.",
         subcommands: [NodeContainersList.self, NodeContainersRestart.self, NodeContainersDelete.self]
     )
 }

@@ -4,7 +4,7 @@ import StellarAPI
 /// The argument that names a node.
 struct NodeArgument: ParsableArguments {
     @Argument(
-        help: ArgumentHelp("The node's name, as 'cluster nodes' has it.", valueName: "node"),
+        help: ArgumentHelp("The node's name, from 'sctl cluster nodes'.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
@@ -22,8 +22,14 @@ struct NodeArgument: ParsableArguments {
 struct NodeCordon: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "cordon",
-        abstract: "Give a node no new replicas. Those that it has stay.",
-        usage: "sctl [global options] node cordon <node>"
+        abstract: "Stop scheduling new replicas on a node.",
+        usage: "sctl [global options] node cordon <node>",
+        discussion: """
+            Existing replicas keep running. To move them as well, use 'sctl node drain'.
+
+            EXAMPLES:
+              sctl node cordon node-2
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -33,15 +39,21 @@ struct NodeCordon: Verb {
         let node = try argument.name
         _ = try await withClient { try await $0.cluster.schedule(node, .cordon) }
         report(node, "cordoned")
-        console.note("to undo it: sctl node uncordon \(node)")
+        console.note("to undo: sctl node uncordon \(node)")
     }
 }
 
 struct NodeUncordon: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "uncordon",
-        abstract: "Give a node replicas again, after cordon or drain.",
-        usage: "sctl [global options] node uncordon <node>"
+        abstract: "Allow new replicas on a cordoned or drained node.",
+        usage: "sctl [global options] node uncordon <node>",
+        discussion: """
+            Replicas do not move back automatically. To spread them again, use 'sctl apps rebalance'.
+
+            EXAMPLES:
+              sctl node uncordon node-2
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -51,6 +63,6 @@ struct NodeUncordon: Verb {
         let node = try argument.name
         _ = try await withClient { try await $0.cluster.schedule(node, .uncordon) }
         report(node, "uncordoned")
-        console.note("its replicas do not come back by themselves: sctl apps rebalance")
+        console.note("replicas do not move back automatically; to spread them, run: sctl apps rebalance")
     }
 }

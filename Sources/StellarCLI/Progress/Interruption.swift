@@ -25,10 +25,10 @@ enum Interruption {
                 if Interruption.hidesCursor.load(ordering: .relaxed) { Interruption.write("\u{1B}[?25h\r\n") }
                 if Interruption.outlivesUs.load(ordering: .relaxed) {
                     Interruption.write(
-                        "no longer watching; the daemon continues (see: sctl why, sctl events)\n"
+                        "interrupted; the operation continues on the cluster (see: sctl why, sctl events)\n"
                     )
                     Interruption.write(
-                        "to watch or stop a rollout: sctl apps rollout status|pause|undo APP\n"
+                        "to manage a rolling update: sctl apps rollout status|pause|undo APP\n"
                     )
                 }
                 _exit(128 + number)

@@ -5,11 +5,13 @@ import StellarPlatform
 struct ProxyAddCert: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "add-cert",
-        abstract: "Give all nodes a certificate of yours, or its successor.",
+        abstract: "Upload your own TLS certificate to all nodes.",
         usage: "sctl [global options] proxy add-cert <host> <file> ...",
         discussion: """
-            Endpoints of the host with "tls": true use it instead of an ordered one. Nobody renews it for you.
+            Endpoints with this host name and "tls": true use your certificate instead of an automatic one. Stellar \
+            does not renew it, so run this command again before it expires.
 
+            EXAMPLES:
               sctl proxy add-cert www.example.org fullchain.pem privkey.pem
               sctl proxy add-cert '*.example.org' both.pem
             """
@@ -17,11 +19,14 @@ struct ProxyAddCert: Verb {
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: "The host name, or a wildcard.")
+    @Argument(help: "The host name, or a wildcard such as '*.example.org'.")
     var host: String
 
     @Argument(
-        help: ArgumentHelp("The certificate, its chain and its key, in PEM.", valueName: "file"),
+        help: ArgumentHelp(
+            "One or more PEM files with the certificate, its chain and its private key.",
+            valueName: "file"
+        ),
         completion: .file()
     )
     var files: [String]
@@ -29,7 +34,7 @@ struct ProxyAddCert: Verb {
     func run() async throws {
         let texts = try files.map { path in
             guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
-                throw Failure("cannot read \(path); it must be a file in PEM")
+                throw Failure("cannot read \(path); it must be a readable PEM file")
             }
             return text
         }
@@ -40,13 +45,19 @@ struct ProxyAddCert: Verb {
 struct ProxyDeleteCert: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "delete-cert",
-        abstract: "Delete a certificate that was added; the proxy orders one instead.",
-        usage: "sctl [global options] proxy delete-cert <host>"
+        abstract: "Remove an uploaded TLS certificate.",
+        usage: "sctl [global options] proxy delete-cert <host>",
+        discussion: """
+            The proxy goes back to obtaining a certificate for the host name automatically.
+
+            EXAMPLES:
+              sctl proxy delete-cert www.example.org
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Argument(help: "The host name, as 'proxy add-cert' had it.")
+    @Argument(help: "The host name that you passed to 'sctl proxy add-cert'.")
     var host: String
 
     func run() async throws { try await withClient { try await $0.proxy.setCertificate(nil, for: host) } }

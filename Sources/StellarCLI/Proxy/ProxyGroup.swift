@@ -7,7 +7,11 @@ import SwiftProtobuf
 struct ProxyGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "proxy",
-        abstract: "The proxy for HTTP of the contacted node.",
+        abstract: "Inspect the HTTP proxy and manage its certificates.",
+        discussion: """
+            Every node runs its own proxy. These commands use the contacted node's proxy, except for add-cert and \
+            delete-cert, which apply to all nodes.
+            """,
         subcommands: [
             ProxyList.self, ProxyStatus.self, ProxyLogs.self, ProxyCerts.self, ProxyAddCert.self, ProxyDeleteCert.self,
             ProxyConfig.self, ProxyReload.self,
@@ -18,8 +22,9 @@ struct ProxyGroup: AsyncParsableCommand {
 struct ProxyList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the host names with the replicas behind them; the node connects to each.",
-        usage: "sctl [global options] proxy list"
+        abstract: "List host names and check the replicas behind them.",
+        usage: "sctl [global options] proxy list",
+        discussion: "The contacted node connects to each replica, and reports the latency or the error."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -38,10 +43,10 @@ struct ProxyList: Verb {
             let upstreams = backend.upstreams.map { upstream in
                 let latency = upstream.latency.duration
                 let state = upstream.isUp ? "up: \(GoDuration.format(latency))" : upstream.status
-                let requests = upstream.requests == 0 ? "" : ", \(upstream.requests) under way"
+                let requests = upstream.requests == 0 ? "" : ", \(upstream.requests) in flight"
                 return "\(upstream.address) (\(state)\(requests))"
             }
-            table.add(backend.host, upstreams.isEmpty ? "no replica runs" : upstreams.joined(separator: ", "))
+            table.add(backend.host, upstreams.isEmpty ? "no running replicas" : upstreams.joined(separator: ", "))
         }
         return table.text
     }
@@ -50,7 +55,7 @@ struct ProxyList: Verb {
 struct ProxyStatus: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "status",
-        abstract: "Show whether the proxy runs, and what it serves.",
+        abstract: "Show the proxy's state, ports and host names.",
         usage: "sctl [global options] proxy status"
     )
 
@@ -83,8 +88,11 @@ struct ProxyStatus: Verb {
 struct ProxyCerts: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "certs",
-        abstract: "List the certificates of hosts with HTTPS: who issued them, when they expire, and what failed.",
-        usage: "sctl [global options] proxy certs"
+        abstract: "List TLS certificates.",
+        usage: "sctl [global options] proxy certs",
+        discussion: """
+            Shows each certificate's issuer and expiry time, and the reason if it could not be obtained.
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -117,7 +125,7 @@ struct ProxyCerts: Verb {
 struct ProxyConfig: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "config",
-        abstract: "Print the configuration that the node gives Caddy, as JSON.",
+        abstract: "Print the proxy's Caddy configuration as JSON.",
         usage: "sctl [global options] proxy config"
     )
 
@@ -133,8 +141,9 @@ struct ProxyConfig: Verb {
 struct ProxyReload: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "reload",
-        abstract: "Reload the proxy's configuration and retry anything that failed. Deploys do not need this.",
-        usage: "sctl [global options] proxy reload"
+        abstract: "Reload the proxy's configuration.",
+        usage: "sctl [global options] proxy reload",
+        discussion: "This also retries anything that failed. You do not need to reload the proxy after a deploy."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -6,27 +6,25 @@ import SwiftProtobuf
 struct ProxyLogs: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "logs",
-        abstract: "Show the requests that the proxy has answered.",
+        abstract: "Show the proxy's access log.",
         usage: "sctl [global options] proxy logs [-f] [-n <count>] [<app>]",
         discussion: """
-              sctl proxy logs           the last 100 requests
-              sctl proxy logs -f shop   follow the requests for one app
+            Each line has the time, client address, status, method, host and path, duration and response size. If the \
+            proxy responded instead of the app, the line ends with the reason.
 
-            Each line has the time, client address, status, method, host and path, duration and response size. If the proxy \
-            answered instead of the app, the line ends with the reason.
+            Each node logs only the requests that it receives. Use --addr to read another node's log.
 
-            Each node logs only the requests that arrive at that node. Use --addr to read another node's log.
+            EXAMPLES:
+              sctl proxy logs          # Show the last 100 requests
+              sctl proxy logs -f shop  # Follow the requests for one app
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(name: .shortAndLong, help: "Keep printing new requests.") var follow = false
+    @Flag(name: .shortAndLong, help: "Follow the log.") var follow = false
 
-    @Option(
-        name: .lineCount,
-        help: ArgumentHelp("How many past requests to show.", valueName: "count")
-    )
+    @Option(name: .lineCount, help: ArgumentHelp("The number of past requests to show.", valueName: "count"))
     var count: UInt32 = 100
 
     @Argument(help: "Show only the requests for this app.", completion: NameCompletion.apps) var app: String?

@@ -5,18 +5,21 @@ import StellarCore
 struct Attach: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "attach",
-        abstract: "Show what containers print from now on.",
+        abstract: "Follow new log output from an app, a service or a replica.",
         usage: "sctl [global options] attach <name>",
         discussion: """
-            Ctrl-C ends it; the containers keep running. The same as 'sctl logs -f -n 0'. The programs of an app have no standard \
-            input: to type commands, use 'sctl exec -it' or 'sctl run -it'.
+            This is the same as 'sctl logs -f -n 0'. Press Ctrl-C to stop; the replicas keep running. Replicas have \
+            no standard input, so use 'sctl exec -it' or 'sctl run -it' to type commands.
+
+            EXAMPLES:
+              sctl attach shop.web
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
     var name: String?

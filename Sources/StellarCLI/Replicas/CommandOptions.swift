@@ -6,33 +6,36 @@ import SwiftProtobuf
 
 /// The options and stream handling that `sctl exec` and `sctl run` share.
 struct CommandOptions: ParsableArguments {
-    @Flag(name: [.customLong("interactive"), .customShort("i")], help: "Pass standard input on.")
+    @Flag(name: [.customLong("interactive"), .customShort("i")], help: "Pass stdin to the command.")
     var hasInput = false
 
-    @Flag(name: [.customLong("tty"), .customShort("t")], help: "Give the command a terminal.")
+    @Flag(name: [.customLong("tty"), .customShort("t")], help: "Allocate a terminal for the command.")
     var hasTerminal = false
 
     @Option(
         name: [.long, .customShort("u")],
-        help: ArgumentHelp("NAME, UID or UID:GID instead of the container's user.", valueName: "user")
+        help: ArgumentHelp(
+            "Run as this user: NAME, UID or UID:GID. (default: the container's user)",
+            valueName: "user"
+        )
     )
     var user: String?
 
     @Option(
         name: [.long, .customShort("w")],
-        help: ArgumentHelp("The folder in which the command starts.", valueName: "path")
+        help: ArgumentHelp("The working directory. (default: the container's working directory)", valueName: "path")
     )
     var workdir: String?
 
     @Option(
         name: [.long, .customShort("e")],
-        help: ArgumentHelp("A further variable of the environment.", valueName: "name=value")
+        help: ArgumentHelp("Set an environment variable. Can be repeated.", valueName: "name=value")
     )
     var env: [String] = []
 
     @Option(
         name: .long,
-        help: ArgumentHelp("The node on which the command runs.", valueName: "node"),
+        help: ArgumentHelp("Run the command on this node.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
@@ -53,7 +56,7 @@ struct CommandOptions: ParsableArguments {
     /// - Throws: ``Failure`` if `-i` and `-t` are both set but stdin is not a terminal.
     func start() throws -> ReplicaExecStart {
         if hasTerminal, hasInput, isatty(STDIN_FILENO) != 1 {
-            throw Failure("standard input is no terminal; leave out -t")
+            throw Failure("stdin is not a terminal; omit -t")
         }
         var start = ReplicaExecStart()
         (start.node, start.user, start.workdir) = (node ?? "", user ?? "", workdir ?? "")

@@ -8,14 +8,18 @@ import SwiftProtobuf
 struct Copy: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "cp",
-        abstract: "Copy files and folders between a container and this machine.",
+        abstract: "Copy files between a replica and this machine.",
         usage: "sctl [global options] cp [--node <node>] <from> <to>",
         discussion: """
-              sctl cp shop.db:/data/dump.sql .          from a container
-              sctl cp ./site shop.web.0:/usr/share/www  into a replica
+            Write a path in a replica as NAME:PATH, where NAME is an app, a service or a replica. A path that starts \
+            with / or . is always local. If <to> is an existing directory, the files are copied into it and replace \
+            any with the same names.
 
-            The container needs the programs sh and tar. If <to> is an existing folder, the files go into it. The copy \
-            belongs to you, or to the container's user.
+            The container needs sh and tar. Copied files belong to you, or to the container's user.
+
+            EXAMPLES:
+              sctl cp shop.db:/data/dump.sql .          # Copy from a replica
+              sctl cp ./site shop.web.0:/usr/share/www  # Copy to a replica
             """
     )
 
@@ -23,15 +27,15 @@ struct Copy: Verb {
 
     @Option(
         name: .long,
-        help: ArgumentHelp("Only a replica on this node.", valueName: "node"),
+        help: ArgumentHelp("Use a replica on this node.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
 
-    @Argument(help: ArgumentHelp("A path here, or NAME:PATH in a container.", valueName: "from"))
+    @Argument(help: ArgumentHelp("The file or directory to copy: a local path or NAME:PATH.", valueName: "from"))
     var source: String
 
-    @Argument(help: ArgumentHelp("Where to copy it.", valueName: "to"))
+    @Argument(help: ArgumentHelp("The destination: a local path or NAME:PATH.", valueName: "to"))
     var destination: String
 
     /// A local path, or a path in a container.
@@ -62,9 +66,11 @@ struct Copy: Verb {
         switch (places[0], places[1]) {
         case (.there(let name, _), .here), (.here, .there(let name, _)): _ = try ApplicationName.required(name)
         default:
-            throw ValidationError("one of the two paths must be in a container, such as shop.web:/tmp, and one here")
+            throw ValidationError("one path must be local and the other in a replica, such as shop.web:/tmp")
         }
-        for place in places where place.path.isEmpty { throw ValidationError("a path is empty; the whole root is /") }
+        for place in places where place.path.isEmpty {
+            throw ValidationError("a path is empty; use / for the root directory")
+        }
     }
 
     func run() async throws {
@@ -161,8 +167,8 @@ struct Copy: Verb {
             throw error
         }
         let end = pclose(stream)
-        guard status == 0 else { throw Failure("nothing was copied: the container's end failed (\(status))") }
-        guard end == 0 else { throw Failure("nothing was copied: this machine's end failed (\(end >> 8))") }
+        guard status == 0 else { throw Failure("the copy failed in the container (exit code \(status))") }
+        guard end == 0 else { throw Failure("the copy failed on this machine (exit code \(end >> 8))") }
     }
 
     /// Runs a script in the container. Returns its exit status.

@@ -7,14 +7,16 @@ import SwiftProtobuf
 struct Events: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "events",
-        abstract: "Show what happened to apps.",
+        abstract: "Show cluster and app events.",
         usage: "sctl [global options] events [-f] [options] [<name> ...]",
         discussion: """
-            Events record the commands that users gave, each change in a replica's state, and why a replica moved. \
-            Without a name, the list also includes changes to DNS records and nodes.
+            Events include users' commands, changes in a replica's state, and the reason for each replica move. \
+            Without a name, they also include changes to nodes and DNS records. Each node keeps about 10,000 events.
 
-              sctl events -f                    keep printing new events
-              sctl events --since 1h shop.web   one service, the last hour
+            EXAMPLES:
+              sctl events -n 10                # Show the last ten events
+              sctl events -f                   # Follow new events
+              sctl events --since 1h shop.web  # Show the last hour for one service
             """
     )
 
@@ -22,11 +24,21 @@ struct Events: Verb {
 
     @OptionGroup var wanted: LogOptions
 
-    @Option(name: .long, help: ArgumentHelp("The same as a name.", valueName: "app"), completion: NameCompletion.apps)
+    @Option(
+        name: .long,
+        help: ArgumentHelp(
+            "Show only this app's events. This is the same as passing the name as an argument.",
+            valueName: "app"
+        ),
+        completion: NameCompletion.apps
+    )
     var app: [String] = []
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        help: ArgumentHelp(
+            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: all)",
+            valueName: "name"
+        ),
         completion: NameCompletion.replicas
     )
     var names: [String] = []

@@ -6,14 +6,19 @@ import StellarRPC
 struct Exec: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "exec",
-        abstract: "Run a command in a container.",
+        abstract: "Run a command in a running replica.",
         usage: "sctl [global options] exec [-i] [-t] [options] <name> [--] <command> ...",
         discussion: """
-              sctl exec -it shop.db -- psql       a program to type into
-              sctl exec shop.web.1 -- ls -l /tmp  a replica by its number
-              sctl exec -i shop.db -- sh < file   with input of a file or a program
+            If you name an app or a service, sctl picks one of its running replicas. Put options before the name. \
+            sctl exits with the command's exit code, or with 127 if the command is not found.
 
-            Of an app or a service, any replica that runs is taken. The exit status is the command's.
+            Ctrl-C and SIGTERM are forwarded to the command. When sctl exits, the command and any background \
+            processes that it started are stopped.
+
+            EXAMPLES:
+              sctl exec -it shop.db -- psql          # Run an interactive command
+              sctl exec shop.web.1 -- ls -l /tmp     # Use a specific replica
+              sctl exec -i shop.db -- sh < setup.sh  # Read input from a file
             """
     )
 
@@ -23,7 +28,10 @@ struct Exec: Verb {
 
     @Argument(
         parsing: .captureForPassthrough,
-        help: ArgumentHelp("The replica, service or app, and the command.", valueName: "name"),
+        help: ArgumentHelp(
+            "The app, service or replica, followed by the command and its arguments.",
+            valueName: "name"
+        ),
         completion: NameCompletion.replicas
     )
     var words: [String] = []

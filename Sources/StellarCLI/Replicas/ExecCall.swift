@@ -28,7 +28,7 @@ extension RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse> {
             case nil: break
             }
         }
-        throw Failure("the daemon ended the command", status: .unavailable)
+        throw Failure("the daemon closed the connection before the command exited", status: .unavailable)
     }
 
     /// Sends everything read from `descriptor` to the command's stdin, followed by end-of-file.

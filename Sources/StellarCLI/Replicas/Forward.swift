@@ -4,13 +4,15 @@ import StellarAPI
 struct Forward: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "forward",
-        abstract: "Make a port of a container a port of this machine.",
+        abstract: "Forward local ports to a replica.",
         usage: "sctl [global options] forward <name> [<local port>:]<port> ...",
         discussion: """
-              sctl forward shop.db 5432        localhost:5432 leads to the database
-              sctl forward shop.web 8080:80    localhost:8080 leads to port 80
+            Listens on 127.0.0.1 until you press Ctrl-C. The service does not need a published port, and this machine \
+            does not need a route to the cluster's network.
 
-            Only programs of this machine can use it. Ctrl-C ends it.
+            EXAMPLES:
+              sctl forward shop.db 5432      # Forward localhost:5432 to port 5432
+              sctl forward shop.web 8080:80  # Forward localhost:8080 to port 80
             """
     )
 
@@ -18,18 +20,23 @@ struct Forward: Verb {
 
     @Option(
         name: .long,
-        help: ArgumentHelp("Only a replica on this node.", valueName: "node"),
+        help: ArgumentHelp("Use a replica on this node.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
     var name: String?
 
-    @Argument(help: ArgumentHelp("PORT or LOCAL:PORT.", valueName: "port"))
+    @Argument(
+        help: ArgumentHelp(
+            "A port to forward: PORT or LOCAL:PORT. If LOCAL is 0, sctl picks a free port.",
+            valueName: "port"
+        )
+    )
     var ports: [String] = []
 
     func validate() throws {

@@ -18,7 +18,7 @@ struct ForwardedPort: Sendable {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false).map { UInt16($0) }
         guard (1...2).contains(parts.count), let first = parts[0], let last = parts[parts.count - 1], last > 0
         else {
-            throw ValidationError("\"\(text)\" is neither PORT nor LOCAL:PORT")
+            throw ValidationError("invalid port \"\(text)\": use PORT or LOCAL:PORT")
         }
         (local, remote) = (first, last)
     }
@@ -52,7 +52,7 @@ struct ForwardedPort: Sendable {
                 .bind(host: "127.0.0.1", port: Int(local)).get()
             return (listener, connections)
         } catch let error as IOError where error.errnoCode == EADDRINUSE {
-            throw Failure("port \(local) of this machine is taken; choose another one, or 0 for any free port")
+            throw Failure("local port \(local) is already in use; choose another port, or 0 for any free port")
         }
     }
 }
@@ -85,7 +85,7 @@ struct OpenPorts: Sendable {
                 let start = ReplicaForwardStart.with {
                     ($0.name, $0.node, $0.port) = (name, node, UInt32(port.remote))
                 }
-                report("localhost:\(port.listener.localAddress?.port ?? 0) leads to port \(port.remote) of \(name)")
+                report("localhost:\(port.listener.localAddress?.port ?? 0) forwards to port \(port.remote) of \(name)")
                 group.addTask { [console = Console.current] in
                     await withDiscardingTaskGroup { group in
                         for await connection in port.connections {
@@ -108,7 +108,7 @@ struct ForwardedConnection: Sendable {
             try await client.replicas.forward(start) { try await relay(through: $0) }
         } catch {
             let reason = (error as? RPCError)?.message ?? "\(error)"
-            console.note("a connection ended: \(reason.singleLine)")
+            console.note("a forwarded connection failed: \(reason.singleLine)")
         }
         channel.close(promise: nil)
     }

@@ -6,27 +6,36 @@ import SwiftProtobuf
 
 /// The filtering options that `sctl logs` and `sctl events` share.
 struct LogOptions: ParsableArguments {
-    @Flag(name: [.long, .customShort("f")], help: "Go on with what is new.")
+    @Flag(name: [.long, .customShort("f")], help: "Keep printing new lines as they arrive.")
     var follow = false
 
     @Option(
         name: .lineCount,
-        help: ArgumentHelp("Show only the last lines of each replica, or the last events.", valueName: "lines")
+        help: ArgumentHelp(
+            "Show only this many of the last lines of each replica, or of the last events. (default: all)",
+            valueName: "lines"
+        )
     )
     var last: UInt32?
 
     @Option(
         name: .long,
-        help: ArgumentHelp("Only later lines: a time such as 2026-12-23T14:00:00, or 10m ago.", valueName: "time")
+        help: ArgumentHelp(
+            "Show only lines after this time, such as 10m (ten minutes ago), 14:30 or 2026-12-23T14:00:00.",
+            valueName: "time"
+        )
     )
     var since: String?
 
-    @Option(name: .long, help: ArgumentHelp("Only earlier lines.", valueName: "time"))
+    @Option(
+        name: .long,
+        help: ArgumentHelp("Show only lines before this time, in the same format as --since.", valueName: "time")
+    )
     var until: String?
 
     @Option(
         name: .long,
-        help: ArgumentHelp("Only what is on this node.", valueName: "node"),
+        help: ArgumentHelp("Show only lines from this node.", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
@@ -59,7 +68,7 @@ enum LogMoment {
         // Accept RFC 3339, which `logs --timestamps` and the daemon's log print.
         if let exact = try? Google_Protobuf_Timestamp(jsonString: "\"\(text)\"") { return exact }
         guard let seconds = seconds(text) else {
-            throw ValidationError("\(option): \"\(text)\" is no time; write 10m, 14:30 or 2026-12-23T14:30:00")
+            throw ValidationError("\(option): invalid time \"\(text)\"; use 10m, 14:30 or 2026-12-23T14:30:00")
         }
         return .with { $0.seconds = seconds }
     }

@@ -10,14 +10,17 @@ struct Logs: Verb {
         abstract: "Show the logs of an app, a service or a replica.",
         usage: "sctl [global options] logs [-f] [-n <lines>] [options] <name> ...",
         discussion: """
-            Merges the output of the replicas on all nodes, oldest line first.
+            Merges the stdout and stderr of the replicas on all nodes, oldest line first. If a node does not respond, \
+            sctl prints a warning and skips it.
 
-              sctl logs -f shop                 the whole app, and keep printing new lines
-              sctl logs -n 100 shop.web         the last lines of each replica of a service
-              sctl logs --since 10m shop.web.0  one replica, the last ten minutes
+            By default, a node keeps 50 MB of logs for each replica, including those of its earlier containers. The \
+            log of a removed replica is kept for up to seven days; name the replica to see it. For a job or a failed \
+            pre_start step, this command shows the latest run. Use 'sctl jobs logs' for earlier runs.
 
-            A replica's log includes its earlier containers. The log of a removed replica is kept for 7 days; name the \
-            replica to see it. For a job or a failed pre_start step, this shows the latest run; for others, use sctl jobs logs.
+            EXAMPLES:
+              sctl logs -f shop                 # Follow the logs of a whole app
+              sctl logs -n 100 shop.web         # Show 100 lines from each replica
+              sctl logs --since 10m shop.web.0  # Show the last ten minutes of a replica
             """
     )
 
@@ -25,26 +28,29 @@ struct Logs: Verb {
 
     @OptionGroup var wanted: LogOptions
 
-    @Option(name: .long, help: ArgumentHelp("Only lines that match a regular expression.", valueName: "pattern"))
+    @Option(
+        name: .long,
+        help: ArgumentHelp("Show only lines that match this regular expression.", valueName: "pattern")
+    )
     var grep: String?
 
-    @Flag(name: [.long, .customShort("t")], help: "Show the time of each line.")
+    @Flag(name: [.long, .customShort("t")], help: "Show timestamps.")
     var timestamps = false
 
-    @Flag(name: .long, help: "Show control characters as they are, also on a terminal.")
+    @Flag(name: .long, help: "Print control characters unchanged, even on a terminal.")
     var raw = false
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
+        help: ArgumentHelp("The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA.", valueName: "name"),
         completion: NameCompletion.replicas
     )
     var names: [String] = []
 
     func validate() throws {
-        guard !names.isEmpty else { throw ValidationError("the name of an app is missing") }
+        guard !names.isEmpty else { throw ValidationError("you must specify an application name") }
         for name in names { _ = try ApplicationName.required(name) }
         if let grep, (try? Regex(grep)) == nil {
-            throw ValidationError("--grep: \"\(grep)\" is no regular expression")
+            throw ValidationError("--grep: invalid regular expression \"\(grep)\"")
         }
     }
 

@@ -7,28 +7,32 @@ import SwiftProtobuf
 struct Ps: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "ps",
-        abstract: "List the replicas of all nodes.",
+        abstract: "List replicas.",
         usage: "sctl [global options] ps [<name>]",
         discussion: """
-            Each replica with its node, its state, since when its process runs, and how often it was restarted. A replica of a \
-            node that is dead is shown as that node reported it last.
+            Shows each replica's node, status, uptime, restart count, IP address and image. If its node is down, the \
+            status is 'unknown' and the other columns are from the node's last report.
 
-              sctl ps shop.web          one service
-              sctl ps -o name | wc -l   how many there are
+            EXAMPLES:
+              sctl ps shop.web  # List the replicas of one service
+              sctl ps -o wide   # Add the image digest, PID and status reason
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA; all without it.", valueName: "name"),
+        help: ArgumentHelp(
+            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: all)",
+            valueName: "name"
+        ),
         completion: NameCompletion.replicas
     )
     var name: String?
 
     func validate() throws {
         guard let name, Selection(name) == nil else { return }
-        throw ValidationError("\"\(name)\" is no APP, APP.SERVICE or APP.SERVICE.REPLICA")
+        throw ValidationError("invalid name \"\(name)\": use APP, APP.SERVICE or APP.SERVICE.REPLICA")
     }
 
     func run() async throws {

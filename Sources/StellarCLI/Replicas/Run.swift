@@ -6,16 +6,21 @@ import StellarRPCProtobuf
 struct Run: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "run",
-        abstract: "Run a command in a container of its own, which is removed at its end.",
+        abstract: "Run a one-off command in a new container.",
         usage: "sctl [global options] run [-i] [-t] [options] <image or service> [--] [<command> ...]",
         discussion: """
-              sctl run shop.web -- rake db:migrate  with the image, environment, volumes and network of a service
-              sctl run -it busybox -- sh            a shell in an image, in the cluster's network
-              sctl run -p 8080:80 nginx             localhost:8080 leads to port 80 until Ctrl-C
+            The container uses an image, or the image, environment, network and volumes of a service. 'shop.web' is \
+            treated as a service if an app named 'shop' exists. The container is removed when the command exits, and \
+            sctl exits with the command's exit code.
 
-            'shop.web' is a service if there is an app 'shop', otherwise an image. Without a command, the container runs the one \
-            of the service or image. That is refused while a replica is using the service's volumes or bind mounts. The exit status is \
-            the command's.
+            Without a command, the container runs the default command of the service or image. This is refused while \
+            a replica is using the service's writable volumes or bind mounts. Stellar does not check a command that \
+            you pass, so do not start a second database server on the same data.
+
+            EXAMPLES:
+              sctl run shop.web -- rake db:migrate  # Run a migration
+              sctl run -it busybox -- sh            # Open a shell in the cluster network
+              sctl run -p 8080:80 nginx             # Forward localhost:8080 to port 80
             """
     )
 
@@ -24,23 +29,29 @@ struct Run: Verb {
 
     @Option(
         name: [.long, .customShort("p")],
-        help: ArgumentHelp("Forward a port of this machine to a port of the container.", valueName: "[local:]port")
+        help: ArgumentHelp(
+            "Forward a local port to the container while the command runs. Can be repeated.",
+            valueName: "[local:]port"
+        )
     )
     var publish: [String] = []
 
-    @Flag(help: "Has no effect: the container is always removed. For those who know docker run.")
+    @Flag(help: "Accepted for compatibility with 'docker run'. The container is always removed.")
     var rm = false
 
     @Argument(
         parsing: .captureForPassthrough,
-        help: ArgumentHelp("The image, or APP.SERVICE, and the command.", valueName: "name"),
+        help: ArgumentHelp(
+            "The image or service (APP.SERVICE), followed by the command and its arguments.",
+            valueName: "name"
+        ),
         completion: NameCompletion.replicas
     )
     var words: [String] = []
 
     func validate() throws {
         guard let name = words.first, !name.hasPrefix("-") else {
-            throw ValidationError("an image or a service is missing, such as: sctl run -it busybox -- sh")
+            throw ValidationError("you must specify an image or a service, for example: sctl run -it busybox -- sh")
         }
         try options.check()
         for port in publish { _ = try ForwardedPort(port) }

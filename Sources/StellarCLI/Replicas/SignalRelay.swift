@@ -27,7 +27,7 @@ enum SignalRelay {
         // Send concurrently, because the message can be blocked behind input that the command has not read.
         async let _: Void = send(number)
         try await Task.sleep(for: hintDelay)
-        console.note("the command goes on; press Ctrl-C again to kill it now")
+        console.note("the command is still running; press Ctrl-C again to kill it now")
         try await Task.sleep(for: grace - hintDelay)
         _exit(128 + number)
     }

@@ -9,11 +9,12 @@ struct Top: Verb {
         abstract: "Show the CPU, memory and network usage of replicas.",
         usage: "sctl [global options] top [<name>]",
         discussion: """
-            On a terminal, the table refreshes until you press q. Otherwise it is printed once. CPU is in percent of one \
-            processor. Memory is without files that the kernel can drop.
+            On a terminal, the table refreshes until you press q. Otherwise it is printed once. A CPU usage of 100% \
+            is one full core. Memory does not include file cache that the kernel can reclaim.
 
-              sctl top shop      one app
-              sctl top -o json   for a program
+            EXAMPLES:
+              sctl top shop     # Show one app
+              sctl top -o json  # Print the counters since each container started
             """
     )
 
@@ -23,7 +24,10 @@ struct Top: Verb {
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
     @Argument(
-        help: ArgumentHelp("APP, APP.SERVICE or APP.SERVICE.REPLICA; all without it.", valueName: "name"),
+        help: ArgumentHelp(
+            "The app, service or replica: APP, APP.SERVICE or APP.SERVICE.REPLICA. (default: all)",
+            valueName: "name"
+        ),
         completion: NameCompletion.replicas
     )
     var name: String?

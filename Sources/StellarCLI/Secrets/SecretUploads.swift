@@ -64,14 +64,14 @@ struct SecretUploads {
         }
         let real = path.realPath ?? path
         guard !real.isPath(below: directory.realPath ?? directory) else { return bytes }
-        // A project from somebody else could otherwise collect the user's keys through an innocent name.
+        // An untrusted project could otherwise upload the user's keys through a harmless-looking link.
         guard source.isAbsolutePath || source.pathParts.contains("..") else {
-            let advice = "to upload it, name that path instead"
+            let advice = "to upload it, use that path instead"
             throw Unreadable(
                 description: "\(quoted(source)) links to \(real), outside the project directory; \(advice)"
             )
         }
-        notes.append("uploading \(real) as a secret, which is outside the project directory")
+        notes.append("uploading \(real) as a secret from outside the project directory")
         return bytes
     }
 }

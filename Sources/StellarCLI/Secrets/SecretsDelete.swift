@@ -8,8 +8,11 @@ struct SecretsDelete: Verb {
         abstract: "Remove a secret that no service uses.",
         usage: "sctl [global options] secrets delete <name>",
         discussion: """
-            This removes the secret's earlier values too, and cannot be undone. Removing an app keeps its secrets, as it \
-            keeps its volumes.
+            This also removes the secret's earlier values, and cannot be undone. Removing an app does not remove its \
+            secrets.
+
+            EXAMPLES:
+              sctl secrets rm shop.api_token
             """
     )
 

@@ -4,14 +4,15 @@ import StellarAPI
 struct SecretsGenerate: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "generate",
-        abstract: "Set a secret to a random value that nobody sees.",
-        usage: "sctl [global options] secrets generate <name> [--force] [--progress <form>]",
+        abstract: "Set a secret to a random value.",
+        usage: "sctl [global options] secrets generate <name> [--force] [--progress <mode>]",
         discussion: """
-            Examples:
-              sctl secrets generate shop.session_key           create the secret
-              sctl secrets generate shop.session_key --force   replace it, and update its services
+            The value has 32 lowercase letters and digits, and is not printed. Services that use the secret get a \
+            rolling update.
 
-            The value has 32 lowercase letters and digits.
+            EXAMPLES:
+              sctl secrets generate shop.session_key          # Create the secret
+              sctl secrets generate shop.session_key --force  # Replace its value
             """
     )
 

@@ -4,7 +4,7 @@ import StellarCore
 struct SecretsGroup: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "secrets",
-        abstract: "Set, generate, list or remove the secrets of apps.",
+        abstract: "Set, generate, list and remove secrets.",
         subcommands: [SecretsSet.self, SecretsGenerate.self, SecretsList.self, SecretsDelete.self],
         aliases: ["secret"]
     )
@@ -13,7 +13,7 @@ struct SecretsGroup: AsyncParsableCommand {
 /// The argument that names one secret.
 struct SecretNameArgument: ParsableArguments {
     @Argument(
-        help: ArgumentHelp("APP.NAME, such as shop.db_password.", valueName: "name"),
+        help: ArgumentHelp("The secret's name: APP.NAME, such as shop.db_password.", valueName: "name"),
         completion: NameCompletion.secrets
     )
     var name = ""

@@ -6,8 +6,14 @@ import SwiftProtobuf
 struct SecretsList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List secrets and the services that use them, without values.",
-        usage: "sctl [global options] secrets list [<app>]"
+        abstract: "List secrets and the services that use them.",
+        usage: "sctl [global options] secrets list [<app>]",
+        discussion: """
+            Secret values are not shown.
+
+            EXAMPLES:
+              sctl secrets list shop
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

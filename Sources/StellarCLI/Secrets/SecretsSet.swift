@@ -7,14 +7,15 @@ struct SecretsSet: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "set",
         abstract: "Set a secret, and update the services that use it.",
-        usage: "sctl [global options] secrets set <name> [--file <path>] [--progress <form>]",
+        usage: "sctl [global options] secrets set <name> [--file <path>] [--progress <mode>]",
         discussion: """
-            Examples:
-              sctl secrets set shop.api_token               type the value at a prompt
-              pass show api | sctl secrets set shop.token   read it from stdin
-              sctl secrets set shop.key --file key.pem      read it from a file
+            Waits for the rolling update, as a deploy does. If the update is rolled back, the secret keeps its old \
+            value. You can set a secret before the app exists.
 
-            The app does not have to exist yet. If the update is rolled back, the secret keeps its old value.
+            EXAMPLES:
+              sctl secrets set shop.api_token              # Type it at a prompt
+              pass show api | sctl secrets set shop.token  # Read it from stdin
+              sctl secrets set shop.key --file key.pem     # Read it from a file
             """
     )
 
@@ -24,7 +25,7 @@ struct SecretsSet: Verb {
 
     @Option(
         name: [.long, .customShort("f")],
-        help: ArgumentHelp("The file with the value; - is stdin.", valueName: "path"),
+        help: ArgumentHelp("Read the value from this file, or from stdin if the path is -.", valueName: "path"),
         completion: .file()
     )
     var file = "-"
@@ -64,7 +65,7 @@ extension Console {
         writeError("\n")
         // A terminal cuts off lines at 4095 characters (termios(3)).
         guard isOneLine, line.utf8.count < 4095 else {
-            throw Failure("the value is not one short line; redirect stdin from a file instead")
+            throw Failure("the prompt accepts only one short line; redirect stdin from a file instead")
         }
         return Array(line.utf8)
     }

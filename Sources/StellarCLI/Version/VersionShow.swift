@@ -4,13 +4,13 @@ package import StellarAPI
 struct VersionShow: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "version",
-        abstract: "Print the versions of sctl, of the daemon and of its containerd.",
+        abstract: "Show the versions of sctl, the daemon and containerd.",
         usage: "sctl [global options] version [--client]"
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
 
-    @Flag(name: .long, help: "Print only the version of sctl, without a call to the daemon.")
+    @Flag(name: .long, help: "Show only the sctl version, without connecting to a daemon.")
     var client = false
 
     func run() async throws {

@@ -10,10 +10,12 @@ struct VolumesBackup: Verb {
         abstract: "Write a volume to stdout as a tar archive.",
         usage: "sctl [global options] volumes backup <name> [--node <node>] > <file>",
         discussion: """
-              sctl volumes backup shop.data | gzip > data.tar.gz
+            Files that change during the backup can be inconsistent. For a database, run 'sctl stop' first, or back \
+            up a standby copy with --node.
 
-            Files that change during the backup can be inconsistent. For a database, run 'sctl stop' first, or back up a \
-            copy with --node.
+            EXAMPLES:
+              sctl volumes backup shop.data | gzip > data.tar.gz
+              sctl volumes backup shop.data --node node-2 > data.tar
             """
     )
 
@@ -21,7 +23,7 @@ struct VolumesBackup: Verb {
     @OptionGroup var argument: VolumeNameArgument
 
     @Option(
-        help: ArgumentHelp("Read this node's data. Default: the primary.", valueName: "node"),
+        help: ArgumentHelp("Back up the data on this node. (default: the primary's node)", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
@@ -50,15 +52,16 @@ struct VolumesBackup: Verb {
 struct VolumesRestore: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "restore",
-        abstract: "Replace the data of a volume with a tar archive from stdin.",
+        abstract: "Restore a volume from a tar archive on stdin.",
         usage: "sctl [global options] volumes restore <name> [--node <node>] < <file>",
         discussion: """
+            The archive may be compressed with gzip or zstd. Nothing changes until the whole archive has arrived, and \
+            the old data is then moved to the trash. The volume must already exist; see 'sctl volumes create'.
+
+            EXAMPLES:
               sctl stop shop.db
               sctl volumes restore shop.data < data.tar.gz
               sctl start shop.db
-
-            The archive may be compressed with gzip or zstd. Nothing changes until all of it has arrived, and the old data then \
-            goes to the trash. The volume must exist; see 'sctl volumes create'.
             """
     )
 

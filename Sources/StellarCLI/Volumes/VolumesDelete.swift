@@ -9,10 +9,11 @@ struct VolumesCreate: Verb {
         abstract: "Create an empty volume.",
         usage: "sctl [global options] volumes create <volume> [--node <node>]",
         discussion: """
-            A deploy creates its volumes by itself. Use this command to choose the node, or to restore a backup before the first \
-            deploy.
+            A deploy creates its volumes automatically. Use this command to choose the node, or to restore a backup \
+            before the first deploy.
 
-              sctl volumes create shop.data --node ctr-01
+            EXAMPLES:
+              sctl volumes create shop.data --node node-1
             """
     )
 
@@ -20,7 +21,7 @@ struct VolumesCreate: Verb {
     @OptionGroup var argument: VolumeArgument
 
     @Option(
-        help: ArgumentHelp("The node. Default: the contacted node.", valueName: "node"),
+        help: ArgumentHelp("The node to create the volume on. (default: the contacted node)", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
@@ -37,11 +38,12 @@ struct VolumesRename: Verb {
         abstract: "Rename a volume and keep its data.",
         usage: "sctl [global options] volumes rename <name> <new-name>",
         discussion: """
-            Stop the service first, and deploy an app file with the new name afterwards.
+            Stop the service first. Afterwards, change the volume's name in your file and deploy it.
 
+            EXAMPLES:
               sctl stop shop.db
               sctl volumes rename shop.data shop.orders
-              sctl deploy -f shop.json
+              sctl deploy -f shop.yaml
             """
     )
 
@@ -66,7 +68,13 @@ struct VolumesDelete: Verb {
         commandName: "delete",
         abstract: "Move a volume, or one copy of it, to the trash.",
         usage: "sctl [global options] volumes delete <volume> [--node <node>]",
-        discussion: "'sctl volumes undelete' can bring the data back for a day, unless its disk runs low on space."
+        discussion: """
+            You can restore the data with 'sctl volumes undelete' for one day, unless the disk runs low on space.
+
+            EXAMPLES:
+              sctl volumes delete shop.data                # Delete the volume
+              sctl volumes delete shop.data --node node-2  # Delete one copy
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
@@ -80,7 +88,7 @@ struct VolumesDelete: Verb {
 
     /// - Parameter volume: a name, or a placeholder for it.
     static func undoHint(_ volume: String) -> String {
-        "the trash keeps the data for a day if disk space allows; to bring it back: sctl volumes undelete \(volume)"
+        "the trash keeps the data for a day if disk space allows; to restore it: sctl volumes undelete \(volume)"
     }
 
     func run() async throws {
@@ -98,11 +106,15 @@ struct VolumesDelete: Verb {
 struct VolumesPrune: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "prune",
-        abstract: "Move all unused volumes to the trash.",
+        abstract: "Move unused volumes to the trash.",
         usage: "sctl [global options] volumes prune [--yes] [<name> ...]",
         discussion: """
-            A volume is unused if no service of its app has it. The volumes of stopped services and of replicas that were scaled \
-            away are kept, with all of their copies.
+            A volume is unused if no service in its app refers to it. The volumes of stopped services and scaled-down \
+            replicas are kept, with all of their copies.
+
+            EXAMPLES:
+              sctl volumes prune        # List the unused volumes
+              sctl volumes prune --yes  # Move them to the trash
             """
     )
 
@@ -112,7 +124,10 @@ struct VolumesPrune: Verb {
     var yes = false
 
     @Argument(
-        help: ArgumentHelp("Only this volume, or those of an app, service or replica.", valueName: "name"),
+        help: ArgumentHelp(
+            "Prune only this volume, or the volumes of this app, service or replica.",
+            valueName: "name"
+        ),
         completion: NameCompletion.volumes
     )
     var names: [String] = []

@@ -7,8 +7,8 @@ struct VolumesGroup: AsyncParsableCommand {
         abstract: "List, move, back up and recover volumes.",
         discussion: """
             A volume is a directory that outlives containers and apps. It is named APP.VOLUME, such as shop.data, or \
-            APP.SERVICE.REPLICA.VOLUME if it belongs to one replica. One node has its primary, and the replicas that use it run \
-            there. Other nodes can have copies.
+            APP.SERVICE.REPLICA.VOLUME if it belongs to one replica. One node stores the volume's primary, and \
+            replicas that use the volume run on that node. Other nodes can store standby copies.
             """,
         subcommands: [
             VolumesList.self, VolumesInspect.self, VolumesCreate.self, VolumesRename.self, VolumesDelete.self,
@@ -31,15 +31,15 @@ struct VolumeArgument: ParsableArguments {
 /// The argument for commands that also find a volume by its app, service or replica.
 struct VolumeNameArgument: ParsableArguments {
     @Argument(
-        help: ArgumentHelp("A volume, or the app, service or replica that has it.", valueName: "name"),
+        help: ArgumentHelp("The volume, or the app, service or replica that uses it.", valueName: "name"),
         completion: NameCompletion.volumes
     )
     var name: String
 }
 
-/// The flag of the commands that deploy a spec.
+/// The `--allow-empty-volumes` flag of the commands that deploy an app.
 struct EmptyVolumesOption: ParsableArguments {
-    @Flag(help: "Start on empty data although an existing volume, or subpath, would no longer be used.")
+    @Flag(help: "Continue even if a replica would get a new, empty volume or subpath in place of its existing data.")
     var allowEmptyVolumes = false
 }
 
@@ -58,7 +58,7 @@ extension Verb {
 }
 
 extension Console {
-    /// Says why replicas wait for their volumes, and what the choices are. A volume that several replicas share is named once.
+    /// Prints why replicas are waiting for their volumes, and how to recover. Shared volumes are listed once.
     func noteVolumeProblems(of replicas: [RuntimeService]) {
         for problem in Set(replicas.flatMap(\.status.volumeProblems)).sorted() { note(problem.singleLine) }
     }

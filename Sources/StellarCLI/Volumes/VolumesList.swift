@@ -10,20 +10,24 @@ struct VolumesList: Verb {
         abstract: "List volumes and their copies.",
         usage: "sctl [global options] volumes list [--size] [--trash] [<name> ...]",
         discussion: """
-            ROLE describes the data on that node:
+            ROLE describes the data on each node:
 
-              primary       the data that replicas use
-              copy          an earlier state of the primary; AGE says how old
-              diverged      data that may have writes that the primary lacks
-              missing       the primary is not on its node's disk
-              unreachable   the primary's node is down or forgotten
-              conflict      one of several primaries, after a network partition
-              new           will be created when its first replica starts
+              primary       The data that replicas use
+              copy          A standby copy of the primary; AGE shows how old it is
+              diverged      Data that may contain writes that the primary does not have
+              missing       The primary is not on its node's disk
+              unreachable   The primary's node is unreachable, down or forgotten
+              conflict      One of several primaries after a network partition
+              new           Will be created when its first replica starts
 
-            USE is 'used' if a replica mounts the volume, 'stopped' if its service is stopped or scaled down, and 'unused' if no \
-            service has it. It is 'unknown' if the contacted node cannot tell yet.
+            USE is 'used' if a replica mounts the volume, 'stopped' if its service is stopped or scaled down, and \
+            'unused' if no service refers to it. It is 'unknown' if the contacted node cannot tell yet.
 
-            With --trash, PRIMARY says whether the data was the primary until it was deleted, replaced or moved away.
+            With --trash, PRIMARY shows whether the data was the primary when it was deleted, replaced or moved.
+
+            EXAMPLES:
+              sctl volumes list --size shop
+              sctl volumes list --trash
             """
     )
 
@@ -32,11 +36,11 @@ struct VolumesList: Verb {
     @Flag(help: "Measure the size of each volume, which can take minutes.")
     var size = false
 
-    @Flag(help: "List the data that 'sctl volumes undelete' can bring back.")
+    @Flag(help: "List the trash instead. 'sctl volumes undelete' can restore this data.")
     var trash = false
 
     @Argument(
-        help: ArgumentHelp("Only this volume, or those of an app, service or replica.", valueName: "name"),
+        help: ArgumentHelp("List only this volume, or the volumes of this app, service or replica.", valueName: "name"),
         completion: NameCompletion.volumes
     )
     var names: [String] = []
@@ -91,8 +95,14 @@ struct VolumesList: Verb {
 struct VolumesInspect: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "inspect",
-        abstract: "Show a volume and its size on each node that has it.",
-        usage: "sctl [global options] volumes inspect <name>"
+        abstract: "Show the details of a volume on each node.",
+        usage: "sctl [global options] volumes inspect <name>",
+        discussion: """
+            This measures the volume's size, which can take minutes for a large volume.
+
+            EXAMPLES:
+              sctl volumes inspect shop.data
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

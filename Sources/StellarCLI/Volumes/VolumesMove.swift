@@ -9,18 +9,19 @@ struct VolumesCopy: Verb {
         abstract: "Create or update a copy of a volume on another node.",
         usage: "sctl [global options] volumes copy <name> --to <node>",
         discussion: """
-            The replicas keep running, and are frozen only while the last changes are sent. The copy is therefore as consistent \
-            as a disk after a power cut. No replica uses it until you run 'sctl volumes promote'. To keep copies up to date \
-            automatically, set "standby" in the app file.
+            Replicas keep running, and are frozen only while the last changes are sent. The copy is crash-consistent, \
+            like a disk after a power failure. Replicas do not use it until you run 'sctl volumes promote'. To keep \
+            copies up to date automatically, set "standby" in the app file.
 
-              sctl volumes copy shop.data --to ctr-02
+            EXAMPLES:
+              sctl volumes copy shop.data --to node-2
             """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions
     @OptionGroup var argument: VolumeNameArgument
 
-    @Option(help: ArgumentHelp("The node that gets the copy.", valueName: "node"), completion: NameCompletion.nodes)
+    @Option(help: ArgumentHelp("The node to copy the volume to.", valueName: "node"), completion: NameCompletion.nodes)
     var to: String
 
     func run() async throws {
@@ -38,11 +39,12 @@ struct VolumesMove: Verb {
         abstract: "Move a volume and its replicas to another node.",
         usage: "sctl [global options] volumes move <name> [--to <node>]",
         discussion: """
-            The data is copied while the replicas run. They then stop, the last changes are sent, and they start on the other \
-            node. If the move fails before that node has all of the data, they start again where they were. Volumes that must \
-            be on one node move together.
+            Stellar copies the data while the replicas run. It then stops them, sends the last changes, and starts \
+            them on the new node. If the move fails before that node has all of the data, the replicas restart on the \
+            old node. Volumes that must be on the same node move together.
 
-              sctl volumes move shop.data --to ctr-02
+            EXAMPLES:
+              sctl volumes move shop.data --to node-2
             """
     )
 
@@ -50,7 +52,11 @@ struct VolumesMove: Verb {
     @OptionGroup var argument: VolumeNameArgument
 
     @Option(
-        help: ArgumentHelp("The target. Default: the scheduler chooses.", valueName: "node"),
+        help: ArgumentHelp(
+            "The node to move to. Required if the service also has bind mounts, which do not move. (default: "
+                + "chosen by the scheduler)",
+            valueName: "node"
+        ),
         completion: NameCompletion.nodes
     )
     var to: String?
@@ -76,7 +82,7 @@ struct VolumeTransferPrinter {
 
     private init(console: Console) { self.console = console }
 
-    /// Runs a copy or move to its end.
+    /// Runs a copy or move, and waits for it to finish.
     static func run(_ call: Call, name: String, to node: String?, console: Console) async throws -> VolumeOutcome {
         var request = VolumeCopyRequest()
         request.name = name

@@ -2,23 +2,24 @@ import ArgumentParser
 import StellarAPI
 import SwiftProtobuf
 
-/// The flag of the commands that replace a primary.
+/// The `--yes` flag of the commands that replace a primary.
 struct DataLossOption: ParsableArguments {
-    @Flag(help: "Accept the loss of data. Without this flag, the command only says what would be lost.")
+    @Flag(help: "Confirm that data may be lost. Without this flag, the command only shows what would be lost.")
     var yes = false
 }
 
 struct VolumesPromote: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "promote",
-        abstract: "Make a copy the primary, after the primary was lost.",
+        abstract: "Make a standby copy the primary.",
         usage: "sctl [global options] volumes promote <name> [--node <node>] [--yes]",
         discussion: """
-            The replicas start on the copy, without anything that was written after it was made. If the old primary comes back, \
-            its data is kept and listed as diverged.
+            Use this command if the primary is lost. Replicas start on the copy, so they lose any writes since it was \
+            last updated. If the old primary comes back, its data is kept and listed as diverged.
 
-              sctl volumes promote shop.data         what would be lost
-              sctl volumes promote shop.data --yes
+            EXAMPLES:
+              sctl volumes promote shop.data        # Show what would be lost
+              sctl volumes promote shop.data --yes  # Promote the newest copy
             """
     )
 
@@ -27,7 +28,7 @@ struct VolumesPromote: Verb {
     @OptionGroup var loss: DataLossOption
 
     @Option(
-        help: ArgumentHelp("The node with the copy. Default: the newest reachable copy.", valueName: "node"),
+        help: ArgumentHelp("Promote the copy on this node. (default: the newest reachable copy)", valueName: "node"),
         completion: NameCompletion.nodes
     )
     var node: String?
@@ -42,11 +43,15 @@ struct VolumesPromote: Verb {
 struct VolumesReset: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "reset",
-        abstract: "Start again with an empty volume.",
+        abstract: "Replace a volume with an empty one.",
         usage: "sctl [global options] volumes reset <name> [--node <node>] [--yes]",
         discussion: """
-            Use this command if the data is lost and there is no copy to promote. Data that the chosen node still has goes to the \
-            trash. Data on other nodes is kept and listed as diverged.
+            Use this command if the data is lost and there is no copy to promote. Any data on the chosen node is \
+            moved to the trash. Data on other nodes is kept and listed as diverged.
+
+            EXAMPLES:
+              sctl volumes reset shop.data        # Show what would be lost
+              sctl volumes reset shop.data --yes  # Start with an empty volume
             """
     )
 
@@ -56,7 +61,7 @@ struct VolumesReset: Verb {
 
     @Option(
         help: ArgumentHelp(
-            "The node for the empty volume. Default: its node, if that is reachable.",
+            "The node for the empty volume. (default: the volume's current node, if it is reachable)",
             valueName: "node"
         ),
         completion: NameCompletion.nodes
@@ -73,12 +78,14 @@ struct VolumesReset: Verb {
 struct VolumesUndelete: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "undelete",
-        abstract: "Bring back data from the trash.",
+        abstract: "Restore a volume from the trash.",
         usage: "sctl [global options] volumes undelete <volume> [--item <id>] [--yes]",
         discussion: """
-            The trash keeps data that was deleted, replaced or moved away for a day, if disk space allows. The data becomes the \
-            primary, on the node that has it. --yes is needed if the volume still exists, or if the data was not its last primary.
+            The trash keeps deleted, replaced and moved data for one day, if disk space allows. The restored data \
+            becomes the primary, on the node that stores it. You need --yes if the volume still exists, or if the \
+            data was not its last primary.
 
+            EXAMPLES:
               sctl volumes list --trash
               sctl volumes undelete shop.data
             """
@@ -88,7 +95,12 @@ struct VolumesUndelete: Verb {
     @OptionGroup var argument: VolumeArgument
     @OptionGroup var loss: DataLossOption
 
-    @Option(help: ArgumentHelp("An ITEM of 'volumes list --trash'. Default: the newest data.", valueName: "id"))
+    @Option(
+        help: ArgumentHelp(
+            "The ITEM to restore, from 'sctl volumes list --trash'. (default: the newest data)",
+            valueName: "id"
+        )
+    )
     var item: String?
 
     func run() async throws {

@@ -1,6 +1,8 @@
 import StellarCore
 
-/// What Stellar does with one key of a compose service. The translator and the table in `Docs/Compose.md` both use ``all``.
+/// Describes how Stellar handles one key of a compose service.
+///
+/// Both the translator and the table in `Docs/Reference/ComposeKeys.md` use ``all``.
 package struct ComposeKey: Sendable {
     enum Support: Sendable {
         case translated(@Sendable (inout ServiceTranslator, ComposeValue) -> Void)
@@ -42,7 +44,7 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "build",
             as: .translated { $0.build($1) },
-            "`context`, `dockerfile`, `target` and `args`; see [Images](Images.md)"
+            "`context`, `dockerfile`, `target` and `args`; see [Images](../Guides/Images.md)"
         ),
         ComposeKey("command", "entrypoint", as: elsewhere),
         ComposeKey("environment", as: field("process.env", \.asAssignments), "values may contain `secret://NAME`"),
@@ -76,10 +78,10 @@ package struct ComposeKey: Sendable {
             "containerd runtimes, such as `io.containerd.runsc.v1`"
         ),
         ComposeKey("platform", as: .translated { $0.platform($1) }, "each node runs the image for its own CPU"),
-        ComposeKey("volumes", as: .translated { $0.mounts($1) }, "see [Volumes and files](#volumes-and-files)"),
+        ComposeKey("volumes", as: .translated { $0.mounts($1) }, "see [Compose](../Guides/Compose.md)"),
         ComposeKey("tmpfs", as: .translated { $0.tmpfs($1) }),
         ComposeKey("configs", as: .translated { $0.configs($1) }, "from `file`, `content` or `environment`"),
-        ComposeKey("secrets", as: .translated { $0.secrets($1) }, "see [Secrets](Secrets.md)"),
+        ComposeKey("secrets", as: .translated { $0.secrets($1) }, "see [Secrets](../Guides/Secrets.md)"),
         ComposeKey("ports", as: .translated { $0.ports($1) }, "a port without a host port is not published"),
         ComposeKey("network_mode", as: .translated { $0.networkMode($1) }, "`host`, `none` and `bridge`"),
         ComposeKey("networks", as: .translated { $0.networks($1) }, "only `aliases`; all services share one network"),
@@ -93,7 +95,7 @@ package struct ComposeKey: Sendable {
         ComposeKey(
             "depends_on",
             as: .translated { $0.dependencies($1) },
-            "a service that must complete becomes a [job](Jobs.md)"
+            "a service that must complete becomes a [job](../Guides/Jobs.md)"
         ),
         ComposeKey("healthcheck", as: .translated { $0.healthCheck($1) }, "an unhealthy replica is restarted"),
         ComposeKey("restart", as: .translated { $0.restart($1) }, "the default is `always`"),
@@ -107,7 +109,7 @@ package struct ComposeKey: Sendable {
             "`mode`, `replicas`, `resources.limits`, `restart_policy`, `update_config` and `placement`"
         ),
         ComposeKey("triggers", as: .translated { $0.triggers($1) }, "in `x-jobs` and `jobs`: `manual` or `schedule`"),
-        ComposeKey("x-ports", as: .translated { $0.proxyPorts($1) }, "see [Serve it over HTTPS](#serve-it-over-https)"),
+        ComposeKey("x-ports", as: .translated { $0.proxyPorts($1) }, "see [HTTPS](../Guides/HTTPS.md)"),
         ComposeKey(
             "x-machines",
             as: field("placement_preference.node_ids", \.asStrings),
@@ -115,7 +117,7 @@ package struct ComposeKey: Sendable {
         ),
         ComposeKey("x-stellar", as: elsewhere, "any field of the [app file](AppFile.md)"),
 
-        ComposeKey("expose", as: .ignored, "other services reach all ports"),
+        ComposeKey("expose", as: .ignored, "other services can already reach all ports"),
         ComposeKey(
             "annotations",
             "attach",

@@ -1,6 +1,6 @@
 package import StellarCore
 
-/// A compose project as a Stellar app file. `Docs/Compose.md` describes the rules.
+/// A compose project as a Stellar app file. `Docs/Guides/Compose.md` describes the rules.
 package struct ComposeTranslation: Sendable {
     /// The app's name, which is the project's name as a DNS label.
     package let name: String
@@ -145,7 +145,8 @@ struct ProjectTranslator {
             let index = error.path.firstMatch(of: /^services\[(\d+)\]/).flatMap { Int($0.1) }
             let service = index.flatMap { services.indices.contains($0) ? services[$0] : nil }
             let isExplained = earlier.contains { $0.severity == .error && $0.path.hasPrefix(service?.path ?? "") }
-            if isExplained, error.message.hasPrefix("is missing") || error.message.hasPrefix("is empty") { return nil }
+            let missing = ["is missing", "is empty", "the name is empty"]
+            if isExplained, missing.contains(where: { error.message.hasPrefix($0) }) { return nil }
             let offset = error.line.map { sources.offset(line: $0, column: error.column ?? 1) }
             guard let service else { return Diagnostic(.error, error.path, at: offset, error.message) }
             let key = service.entries.last { entry in offset.map(entry.contains(offset:)) ?? false }

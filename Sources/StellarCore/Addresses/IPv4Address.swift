@@ -1,9 +1,9 @@
 /// An IPv4 address.
 public struct IPv4Address: Sendable, Hashable, LosslessStringConvertible {
-    /// The address as a number, first octet highest.
+    /// The address as an integer in host byte order, with the first octet in the most significant byte.
     public var rawValue: UInt32
 
-    /// Creates an address from its number.
+    /// Creates an address from an integer in host byte order.
     public init(rawValue: UInt32) {
         self.rawValue = rawValue
     }
@@ -13,8 +13,9 @@ public struct IPv4Address: Sendable, Hashable, LosslessStringConvertible {
         rawValue = UInt32(a) << 24 | UInt32(b) << 16 | UInt32(c) << 8 | UInt32(d)
     }
 
-    /// Reads four decimal octets with dots, the IPv4address of RFC 3986. nil for any other text, also for leading
-    /// zeros, which some programs read as octal.
+    /// Parses an address in dotted-decimal notation (`IPv4address` in RFC 3986, section 3.2.2).
+    ///
+    /// Returns `nil` if the string is invalid. Leading zeros are rejected, because some parsers read them as octal.
     public init?(_ description: String) {
         let parts = description.utf8.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count == 4 else { return nil }
@@ -36,17 +37,17 @@ public struct IPv4Address: Sendable, Hashable, LosslessStringConvertible {
         return value <= 255 ? value : nil
     }
 
-    /// The four octets in network byte order: the first one first.
+    /// The four octets, in network byte order.
     public var octets: [UInt8] {
         [24, 16, 8, 0].map { UInt8(truncatingIfNeeded: rawValue >> $0) }
     }
 
-    /// The address in dotted decimal: `172.16.0.1`.
+    /// The address in dotted-decimal notation, such as `172.16.0.1`.
     public var description: String {
         octets.map { String($0) }.joined(separator: ".")
     }
 
-    /// The address at a distance from this one; nil beyond either end of the address space.
+    /// Returns the address offset by `distance`, or `nil` if the result is outside the IPv4 address space.
     public func advanced(by distance: Int) -> IPv4Address? {
         let (sum, overflow) = Int64(rawValue).addingReportingOverflow(Int64(distance))
         guard !overflow, let value = UInt32(exactly: sum) else { return nil }
@@ -55,17 +56,17 @@ public struct IPv4Address: Sendable, Hashable, LosslessStringConvertible {
 }
 
 extension IPv4Address: Comparable {
-    /// Orders by number.
+    /// Orders addresses numerically.
     public static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
 }
 
 extension IPv4Address: Codable {
-    /// Reads dotted decimal.
+    /// Decodes an address from a dotted-decimal string. Throws `DecodingError` if the string is invalid.
     public init(from decoder: any Decoder) throws {
         self = try decoder.value(of: "an IPv4 address") { Self($0) }
     }
 
-    /// Writes dotted decimal.
+    /// Encodes the address as a dotted-decimal string.
     public func encode(to encoder: any Encoder) throws {
         try description.encode(to: encoder)
     }

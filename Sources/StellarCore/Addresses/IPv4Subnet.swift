@@ -1,46 +1,48 @@
-/// A block of IPv4 addresses in CIDR form (RFC 4632), e.g. `172.16.0.0/12`.
+/// An IPv4 subnet in CIDR notation (RFC 4632), such as `172.16.0.0/12`.
 public struct IPv4Subnet: Sendable, Hashable, LosslessStringConvertible {
-    /// The first address of the block, whose host bits are all 0.
+    /// The network address: the subnet's first address, in which all host bits are 0.
     public let network: IPv4Address
     /// The number of network bits, 0 to 32.
     public let prefixLength: Int
 
-    /// Creates the block of this prefix length that contains the address; nil unless the length is 0 to 32.
+    /// Creates the subnet that contains `address`. Returns `nil` if `prefixLength` is not from 0 to 32.
     public init?(containing address: IPv4Address, prefixLength: Int) {
         guard (0...32).contains(prefixLength) else { return nil }
         self.prefixLength = prefixLength
         network = IPv4Address(rawValue: address.rawValue & Self.mask(prefixLength))
     }
 
-    /// Reads `a.b.c.d/n` as ``parse(_:)`` does; nil if that throws.
+    /// Parses a subnet in CIDR notation, or returns `nil`. Use ``parse(_:)`` to get an error message.
     public init?(_ description: String) {
         guard let subnet = try? Self.parse(description) else { return nil }
         self = subnet
     }
 
-    /// A text that is not a subnet, or a subnet that is too small to divide.
+    /// An error for an invalid subnet, or for one that is too small to divide among nodes.
     public struct ParseError: Error, Sendable, Hashable, CustomStringConvertible {
-        /// The message: the text, what is wrong with it, and the fix if there is one.
+        /// A message that quotes the input and explains how to fix it.
         public let description: String
     }
 
-    /// Reads `a.b.c.d/n`, without leading zeros and without host bits: a block with host bits is most often a mistake
-    /// in the address or in the prefix length.
+    /// Parses a subnet in CIDR notation, `a.b.c.d/n`.
     ///
-    /// - Throws: ``ParseError`` if the text is not a subnet.
+    /// Leading zeros are rejected. So are nonzero host bits, which usually mean a mistake in the address or the prefix
+    /// length.
+    ///
+    /// - Throws: ``ParseError`` if `text` is not a valid subnet.
     public static func parse(_ text: String) throws(ParseError) -> IPv4Subnet {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count == 2, let address = IPv4Address(String(parts[0])), let length = Int(parts[1]),
             String(length) == parts[1], let subnet = IPv4Subnet(containing: address, prefixLength: length)
-        else { throw ParseError(description: "\(quoted(text)) is not an IPv4 subnet such as 172.16.0.0/12") }
+        else { throw ParseError(description: "invalid subnet \(quoted(text)): use IPv4 CIDR, such as 172.16.0.0/12") }
         guard subnet.network == address else {
             throw ParseError(description: "\(quoted(text)) has host bits set; the subnet is \(subnet)")
         }
         return subnet
     }
 
-    /// Reads the address and prefix length of an interface, e.g. `172.16.0.1/22` (an address of CNI); nil for any other
-    /// text.
+    /// Parses an interface address with a prefix length, such as `172.16.0.1/22` in a CNI result. Returns `nil` if
+    /// invalid.
     package static func parseInterface(_ text: String) -> (address: IPv4Address, subnet: IPv4Subnet)? {
         let parts = text.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.count == 2, let address = IPv4Address(String(parts[0])), let length = Int(parts[1]),
@@ -54,30 +56,32 @@ public struct IPv4Subnet: Sendable, Hashable, LosslessStringConvertible {
 
     /// The network mask, e.g. `255.255.252.0`.
     public var netmask: IPv4Address { IPv4Address(rawValue: Self.mask(prefixLength)) }
-    /// The last address of the block.
+    /// The broadcast address: the subnet's last address.
     public var broadcast: IPv4Address { IPv4Address(rawValue: network.rawValue | ~Self.mask(prefixLength)) }
-    /// The number of addresses, including network and broadcast.
+    /// The number of addresses, including the network and broadcast addresses.
     public var count: Int { 1 << (32 - prefixLength) }
-    /// The block as text: `172.16.0.0/12`.
+    /// The subnet in CIDR notation, such as `172.16.0.0/12`.
     public var description: String { "\(network)/\(prefixLength)" }
 
-    /// Whether the block contains the address.
+    /// Returns whether the subnet contains `address`.
     public func contains(_ address: IPv4Address) -> Bool {
         address.rawValue & Self.mask(prefixLength) == network.rawValue
     }
 
-    /// Whether the block contains all of the other block.
+    /// Returns whether the subnet contains every address of `other`.
     public func contains(_ other: IPv4Subnet) -> Bool {
         other.prefixLength >= prefixLength && contains(other.network)
     }
 
-    /// Whether the two blocks have an address in common.
+    /// Returns whether the two subnets have any address in common.
     public func overlaps(_ other: IPv4Subnet) -> Bool {
         contains(other) || other.contains(self)
     }
 
-    /// Divides the block into blocks of a longer prefix, in the order of their addresses. nil if that prefix is shorter
-    /// than the block's own or longer than 32, or if there would be more than 65536 blocks.
+    /// Divides the subnet into equal subnets with the given prefix length.
+    ///
+    /// - Returns: The subnets in ascending order, or `nil` if `length` is less than ``prefixLength``, is greater than
+    ///   32, or would produce more than 65,536 subnets.
     public func divided(prefixLength length: Int) -> [IPv4Subnet]? {
         let bits = length - prefixLength
         guard length <= 32, (0...Self.maximumDivisionBits).contains(bits) else { return nil }
@@ -89,15 +93,16 @@ public struct IPv4Subnet: Sendable, Hashable, LosslessStringConvertible {
         }
     }
 
-    /// More than 2^16 blocks are a mistake in a prefix length, and would fill memory.
+    /// Limits the result to 2^16 subnets, so that a mistyped prefix length cannot exhaust memory.
     private static let maximumDivisionBits = 16
 }
 
 extension IPv4Subnet {
-    /// The address of the bridge: the one after the network's. nil in a /32.
+    /// The gateway address, used by the node's bridge: the network address plus one. It is `nil` for a /32.
     public var gateway: IPv4Address? { prefixLength == 32 ? nil : network.advanced(by: 1) }
 
-    /// The addresses of containers: all except network, gateway and broadcast. nil if none is left (prefix 31 or 32).
+    /// The addresses available to containers: all but the network, gateway and broadcast addresses. It is `nil` for a
+    /// /31 or /32.
     public var containerAddresses: ClosedRange<IPv4Address>? {
         guard prefixLength <= 30, let first = network.advanced(by: 2), let last = broadcast.advanced(by: -1) else {
             return nil
@@ -108,15 +113,16 @@ extension IPv4Subnet {
     /// The number of ``containerAddresses``.
     public var containerAddressCount: Int { max(0, count - 3) }
 
-    /// A cluster's network always has 2^10 subnets, one for each node.
+    /// The cluster network is always divided into 2^10 node subnets.
     package static let nodeBits = 10
-    /// The number of node subnets of a cluster's network: the most nodes of a cluster.
+    /// The maximum number of nodes in a cluster: 1024, one for each node subnet.
     public static let maximumNodes = 1 << nodeBits
-    /// The longest prefix of a cluster's network: with a longer one, node subnets would have no addresses.
+    /// The maximum prefix length of a cluster network that ``nodeSubnets()`` can divide.
     public static let maximumClusterPrefixLength = 21
 
-    /// Divides a cluster's network into the 1024 subnets of its nodes, in the order of their addresses: a /12 into
-    /// /22s, a /16 into /26s.
+    /// Divides a cluster network into its 1024 node subnets, in ascending order.
+    ///
+    /// For example, a /12 is divided into /22 subnets, and a /16 into /26 subnets.
     ///
     /// - Throws: ``ParseError`` if the prefix is longer than ``maximumClusterPrefixLength``.
     public func nodeSubnets() throws(ParseError) -> [IPv4Subnet] {
@@ -133,19 +139,19 @@ extension IPv4Subnet {
 }
 
 extension IPv4Subnet: Comparable {
-    /// Orders by first address, the larger block first.
+    /// Orders subnets by network address, then by prefix length.
     public static func < (a: Self, b: Self) -> Bool {
         (a.network, a.prefixLength) < (b.network, b.prefixLength)
     }
 }
 
 extension IPv4Subnet: Codable {
-    /// Reads `a.b.c.d/n`.
+    /// Decodes a subnet from a string in CIDR notation. Throws `DecodingError` if the string is invalid.
     public init(from decoder: any Decoder) throws {
         self = try decoder.value(of: "an IPv4 subnet such as 172.16.0.0/12") { Self($0) }
     }
 
-    /// Writes `a.b.c.d/n`.
+    /// Encodes the subnet as a string in CIDR notation.
     public func encode(to encoder: any Encoder) throws {
         try description.encode(to: encoder)
     }

@@ -13,7 +13,11 @@ extension AppDecoder {
             if text.dropFirst().contains("=") {
                 build.args.append(text)
             } else {
-                reader.report(place.path, at: place.node.offset, "\(quoted(text)) must have the form KEY=value")
+                reader.report(
+                    place.path,
+                    at: place.node.offset,
+                    "invalid build argument \(quoted(text)): use KEY=value"
+                )
             }
         }
         return build

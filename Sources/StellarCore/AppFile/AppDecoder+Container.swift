@@ -1,9 +1,9 @@
-/// The options of a container that few services need: its names, its kernel limits and parameters, its devices.
+/// Decodes the less common container options: logging, host names, ulimits, sysctls and devices.
 extension AppDecoder {
     mutating func logging(_ fields: DocumentReader.Fields) -> LogLimits {
         var limits = LogLimits()
         let hints = [
-            "driver": "containers have a log on their node; leave it out",
+            "driver": "logs are always stored on the replica's node, so remove it",
             "options": "use \"max_size\" and \"max_files\"",
         ]
         guard let node = fields.node("logging"),
@@ -18,7 +18,7 @@ extension AppDecoder {
         if let size = bytes(inner, "max_size") {
             let range: ClosedRange<UInt64> = (64 << 10)...(1 << 40)
             if !range.contains(size) {
-                let message = "\(size) bytes are not between 64KiB and 1TiB"
+                let message = "invalid log size of \(size) bytes: use 64KiB to 1TiB"
                 reader.report(inner.path("max_size"), at: inner.offset("max_size"), message)
             }
             limits.maxSize = size
@@ -32,7 +32,7 @@ extension AppDecoder {
     mutating func stopSignal(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "stop_signal"), !text.isEmpty else { return nil }
         if SignalName.number(text) != nil { return text }
-        let message = "\(quoted(text)) is not a signal such as \"SIGQUIT\""
+        let message = "invalid signal \(quoted(text)): use a number, or a name such as \"SIGQUIT\""
         reader.report(fields.path("stop_signal"), at: fields.offset("stop_signal"), message)
         return nil
     }
@@ -42,7 +42,9 @@ extension AppDecoder {
     mutating func hostname(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "hostname"), !text.isEmpty else { return nil }
         if Name.isHostName(text), text.utf8.count <= ContainerID.maximumLength { return text }
-        let message = "\(quoted(text)) is not a host name of at most \(ContainerID.maximumLength) characters"
+        let message =
+            "invalid host name \(quoted(text)): use up to \(ContainerID.maximumLength) letters, digits, hyphens and "
+            + "dots"
         reader.report(fields.path("hostname"), at: fields.offset("hostname"), message)
         return nil
     }
@@ -61,7 +63,7 @@ extension AppDecoder {
         }
     }
 
-    /// Entries as `NAME=ADDRESS`, or `NAME:ADDRESS` as in compose files.
+    /// Decodes entries in the form `NAME=ADDRESS`, or `NAME:ADDRESS` as in compose files.
     mutating func extraHosts(_ fields: DocumentReader.Fields) -> [HostEntry] {
         var entries: [HostEntry] = []
         for (text, place) in limitedStrings(fields, "extra_hosts", of: "strings such as \"db=10.0.0.5\"") {
@@ -70,14 +72,14 @@ extension AppDecoder {
             if Name.isHostName(String(name)), address == HostEntry.hostGateway || Self.isAddress(address) {
                 entries.append(HostEntry(name: String(name), address: address))
             } else {
-                let message = "\(quoted(text)) is not a host name and an IP address such as \"db=10.0.0.5\""
+                let message = "invalid host entry \(quoted(text)): use NAME=ADDRESS, such as \"db=10.0.0.5\""
                 reader.report(place.path, at: place.node.offset, message)
             }
         }
         return entries
     }
 
-    /// Whether a text is an IPv4 address or looks like an IPv6 one: a wrong line in /etc/hosts does no harm.
+    /// Returns whether `text` is an IPv4 address or looks like an IPv6 address. A loose check is enough for /etc/hosts.
     static func isAddress(_ text: String) -> Bool {
         if IPv4Address(text) != nil { return true }
         let digits = text.utf8.filter { $0 != UInt8(ascii: ":") }
@@ -116,7 +118,7 @@ extension AppDecoder {
 
     // MARK: The kernel
 
-    /// An object of limits: a number for both, `"unlimited"`, or `{"soft": …, "hard": …}`.
+    /// Decodes `ulimits`. Each limit is a number, `"unlimited"`, or `{"soft": …, "hard": …}`.
     mutating func ulimits(_ fields: DocumentReader.Fields) -> [ProcessLimit] {
         guard let node = fields.node("ulimits"),
             let inner = reader.object(
@@ -137,11 +139,11 @@ extension AppDecoder {
             let hard = pair.node("hard").flatMap { ulimit($0, pair.path("hard"), name) }
             let soft = pair.node("soft").flatMap { ulimit($0, pair.path("soft"), name) }
             guard let limit = soft ?? hard else {
-                reader.report(pair.path, at: pair.offset, "is empty; give it \"soft\" and \"hard\"")
+                reader.report(pair.path, at: pair.offset, "is empty; set \"soft\" and \"hard\"")
                 return nil
             }
             guard limit <= hard ?? limit else {
-                reader.report(pair.path("soft"), at: pair.offset("soft"), "is more than \"hard\"; lower it")
+                reader.report(pair.path("soft"), at: pair.offset("soft"), "must not be greater than \"hard\"")
                 return nil
             }
             return ProcessLimit(name: name, soft: limit, hard: hard ?? limit)
@@ -150,7 +152,7 @@ extension AppDecoder {
 
     private mutating func ulimit(_ node: JSONNode, _ path: String, _ name: String) -> UInt64? {
         let isUnlimited = [.string("unlimited"), .number("-1")].contains(node.value)
-        // Old programs loop over all descriptors up to the limit; the kernel refuses it, too.
+        // The kernel rejects an unlimited nofile, and some older software loops over every possible descriptor.
         if isUnlimited, name != "nofile" { return ProcessLimit.unlimited }
         let most = name == "nofile" ? Self.maximumOpenFiles : UInt64(Int64.max)
         return reader.integer(node, path, "a limit", in: 0...most)
@@ -159,7 +161,7 @@ extension AppDecoder {
     /// The kernel's default of fs.nr_open.
     private static let maximumOpenFiles: UInt64 = 1_048_576
 
-    /// The parameters that are the container's own; any other would be the node's.
+    /// The prefixes of namespaced sysctls. Any other sysctl would affect the whole node.
     private static let ownParameters = ["net.", "kernel.shm", "kernel.msg", "fs.mqueue."]
 
     mutating func sysctls(_ fields: DocumentReader.Fields) -> [String: String] {
@@ -171,11 +173,15 @@ extension AppDecoder {
             }
             if !isOwn || !isName {
                 let message =
-                    "\(quoted(name)) is not a kernel parameter of a container (net.*, kernel.shm*, kernel.msg*, "
-                    + "kernel.sem, fs.mqueue.*); set it on the node"
+                    "invalid sysctl \(quoted(name)): a container can set only net.*, kernel.shm*, kernel.msg*, "
+                    + "kernel.sem and fs.mqueue.*; set other parameters on the node"
                 reader.report(place.path, at: place.node.offset, message)
             } else if value.isEmpty || value.utf8.count > 256 || value.contains(where: \.isNewline) {
-                reader.report(place.path, at: place.node.offset, "\(quoted(value)) is not the value of a parameter")
+                reader.report(
+                    place.path,
+                    at: place.node.offset,
+                    "invalid sysctl value \(quoted(value)): use one line of 1 to 256 bytes"
+                )
             } else {
                 parameters[name] = value
             }
@@ -183,7 +189,7 @@ extension AppDecoder {
         return parameters
     }
 
-    /// Entries as `/dev/NAME`, `/dev/NAME:/dev/OTHER` or `/dev/NAME:/dev/OTHER:rw`.
+    /// Decodes entries in the form `/dev/NAME`, `/dev/NAME:/dev/OTHER` or `/dev/NAME:/dev/OTHER:rw`.
     mutating func devices(_ fields: DocumentReader.Fields) -> [Device] {
         var devices: [Device] = []
         for (text, place) in limitedStrings(fields, "devices", of: "strings such as \"/dev/ttyUSB0\"") {
@@ -194,7 +200,8 @@ extension AppDecoder {
                 parts.count <= 3 && !access.isEmpty && Set(access).isSubset(of: Device.fullAccess)
                 && paths.allSatisfy { $0.hasPrefix("/dev/") && $0 != "/dev/" && PathRule.problem(with: $0) == nil }
             guard isDevice else {
-                let message = "\(quoted(text)) is not a device such as \"/dev/ttyUSB0\" or \"/dev/sdb:/dev/disk:rw\""
+                let message =
+                    "invalid device \(quoted(text)): use a path such as \"/dev/ttyUSB0\" or \"/dev/sdb:/dev/disk:rw\""
                 reader.report(place.path, at: place.node.offset, message)
                 continue
             }

@@ -15,7 +15,7 @@ extension AppDecoder {
                 key.http = place
             }
             if let first = seen.updateValue(place.path, forKey: key) {
-                reader.report(place.path, at: place.node.offset, "is the same as \(first); keep one")
+                reader.report(place.path, at: place.node.offset, "duplicates \(first); remove one of them")
             }
         }
         addUnpublishedPorts(fields, to: &endpoints)
@@ -31,7 +31,7 @@ extension AppDecoder {
             let port = UInt64(target[0])
         else {
             let message =
-                "\(quoted(text)) is not a valid endpoint; write HOST:PORT/https or HOST:PORT/http with the "
+                "invalid endpoint \(quoted(text)): use HOST:PORT/https or HOST:PORT/http with the "
                 + "container's port, such as \"shop.example.com:8080/https\""
             reader.report(place.path, at: place.node.offset, message)
             return nil
@@ -72,7 +72,7 @@ extension AppDecoder {
         return Endpoint(service: name, protocol: kind, host: host, port: port, http: http)
     }
 
-    /// The most characters of a name: RFC 2782 puts an underscore before it, and both are one DNS label.
+    /// The maximum length of an endpoint's name. The name and its leading underscore (RFC 2782) form one DNS label.
     private static let maximumNameLength = Name.maximumLength - 1
 
     private mutating func endpointName(_ fields: DocumentReader.Fields) -> String? {
@@ -85,8 +85,10 @@ extension AppDecoder {
         return name
     }
 
-    /// The protocol: a name in any case, or a number of the API's enum, which `apps inspect --format json` of some
-    /// versions prints. The default is http with a host, and tcp without one. (In the original's files, tcp was 0, unlike in its output.)
+    /// Decodes the protocol, which defaults to http if there is a host, and to tcp otherwise.
+    ///
+    /// The API's enum numbers are also accepted, because some versions of `apps inspect --format json` print them. The
+    /// original Stellar used 0 for tcp in app files, but not in its output.
     private mutating func kind(_ fields: DocumentReader.Fields) -> Endpoint.Kind? {
         guard let node = fields.node("protocol") else {
             guard case .string(let host)? = fields.node("host")?.value else { return .tcp }
@@ -96,11 +98,11 @@ extension AppDecoder {
         switch node.value {
         case .string(let text):
             if let kind = Endpoint.Kind(rawValue: text.lowercased()) { return kind }
-            reader.report(path, at: node.offset, "\(quoted(text)) is not a protocol (tcp, udp or http)")
+            reader.report(path, at: node.offset, "invalid protocol \(quoted(text)): use tcp, udp or http")
         case .number(let text):
             let numbers: [String: Endpoint.Kind] = ["1": .tcp, "2": .udp, "3": .http]
             if let kind = numbers[text] { return kind }
-            let message = "\(text.prefix(40)) is not a protocol; write \"tcp\", \"udp\" or \"http\" (or 1, 2, 3)"
+            let message = "invalid protocol \(text.prefix(40)): use \"tcp\", \"udp\" or \"http\" (or 1, 2, 3)"
             reader.report(path, at: node.offset, message)
         default:
             reader.expected("a protocol (\"tcp\", \"udp\" or \"http\")", node, path)
@@ -119,8 +121,8 @@ extension AppDecoder {
         if text.isEmpty {
             if kind == .http {
                 let message =
-                    "is missing; give the host name that the proxy serves, e.g. \"www.example.com\", or set "
-                    + "\"protocol\": \"tcp\" for a port without proxy"
+                    "is missing; set the host name to serve, such as \"www.example.com\", or set "
+                    + "\"protocol\": \"tcp\" to bypass the proxy"
                 reader.report(fields.path("host"), at: fields.offset("host"), message)
             }
             return nil
@@ -131,15 +133,15 @@ extension AppDecoder {
         if let ascii = InternationalName.ascii(name) { return wildcard + ascii }
         let hasPort = name.contains(":")
         let message =
-            "\(quoted(text)) is not a host name such as \"www.example.com\""
-            + (hasPort ? "; the proxy has the ports of the nodes' configuration" : "")
+            "invalid host name \(quoted(text)): use a name such as \"www.example.com\""
+            + (hasPort ? ", without a port (the proxy's ports are set in the daemon configuration)" : "")
         reader.report(fields.path("host"), at: fields.offset("host"), message)
         return nil
     }
 
     private mutating func endpointPort(_ fields: DocumentReader.Fields) -> UInt16? {
         guard let node = fields.node("port") else {
-            reader.report(fields.path("port"), at: fields.offset("port"), "is missing; give it a port (1-65535)")
+            reader.report(fields.path("port"), at: fields.offset("port"), "is missing; set a port (1-65535)")
             return nil
         }
         return reader.port(node, fields.path("port"))

@@ -1,7 +1,7 @@
 extension AppDecoder {
     /// Decodes entries such as `"./nginx.conf:/etc/nginx/nginx.conf:ro"`, or objects.
     ///
-    /// - Parameter service: has the mounts and volumes, whose destinations a file cannot share.
+    /// - Parameter service: The service, whose mounts and volumes must not have the same destination as a file.
     mutating func files(_ fields: DocumentReader.Fields, of service: Service) -> [ServiceFile] {
         let places = reader.list(fields, "files", of: "files")
         guard withinLimit(places, fields, "files") else { return [] }
@@ -59,7 +59,7 @@ extension AppDecoder {
     mutating func fileMode(_ fields: DocumentReader.Fields) -> UInt16? {
         guard let text = reader.string(fields, "mode") else { return nil }
         if text.first?.isNumber == true, let mode = UInt16(text, radix: 8), mode <= 0o777 { return mode }
-        let message = "\(quoted(text)) is not a valid mode; use octal digits from \"0000\" to \"0777\""
+        let message = "invalid file mode \(quoted(text)): use octal digits from \"0000\" to \"0777\""
         reader.report(fields.path("mode"), at: fields.offset("mode"), message)
         return nil
     }

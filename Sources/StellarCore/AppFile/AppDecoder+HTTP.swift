@@ -1,7 +1,7 @@
-/// The settings of the proxy for an HTTP endpoint.
+/// Decodes the proxy settings of an HTTP endpoint.
 extension AppDecoder {
-    /// More than a day is a mistake.
-    private static let timeouts = Duration.milliseconds(1)...Duration.seconds(86_400)
+    /// The valid range of proxy timeouts.
+    static let proxyTimeouts = Duration.milliseconds(1)...Duration.seconds(86_400)
     private static let hints = [
         "max_body": "use \"limits\"", "compression": "use \"compress\"", "strip_prefix": "use \"strip_path\"",
         "upstream_protocol": "use \"upstream\"",
@@ -15,7 +15,7 @@ extension AppDecoder {
             return nil
         }
         if let kind, kind != .http {
-            let message = "is for http endpoints only; remove it, or set \"protocol\": \"http\""
+            let message = "applies only to http endpoints; remove it, or set \"protocol\": \"http\""
             reader.report(path, at: node.offset, message)
         }
         var http = Endpoint.HTTP()
@@ -23,11 +23,11 @@ extension AppDecoder {
         http.stripsPath = reader.bool(inner, "strip_path") ?? false
         if let certificate = certificate(inner) { (http.tls, http.certificate) = (true, certificate) }
         http.policy = choice(inner, "policy", "a policy") ?? .random
-        http.upstream = choice(inner, "upstream", "a protocol of replicas") ?? .http
+        http.upstream = choice(inner, "upstream", "an upstream protocol") ?? .http
         http.skipsVerification = reader.bool(inner, "insecure_skip_verify") ?? false
-        http.timeouts = reader.duration(inner, "timeouts", in: Self.timeouts)
-        http.proxyTryDuration = reader.duration(inner, "proxy_try_duration", in: .zero...Self.timeouts.upperBound)
-        http.proxyFailTimeout = reader.duration(inner, "proxy_fail_timeout", in: .zero...Self.timeouts.upperBound)
+        http.timeouts = reader.duration(inner, "timeouts", in: Self.proxyTimeouts)
+        http.proxyTryDuration = reader.duration(inner, "proxy_try_duration", in: .zero...Self.proxyTimeouts.upperBound)
+        http.proxyFailTimeout = reader.duration(inner, "proxy_fail_timeout", in: .zero...Self.proxyTimeouts.upperBound)
         http.limits = limits(inner)
         http.proxyUpstreamHeaders = headers(inner, "proxy_upstream_headers")
         http.headers = headers(inner, "headers")
@@ -35,22 +35,24 @@ extension AppDecoder {
         http.compresses = reader.bool(inner, "compress") ?? false
         http.directives = directives(inner)
         if http.stripsPath, http.path.isEmpty {
-            reader.report(inner.path("strip_path"), at: inner.offset("strip_path"), "needs \"path\", which it strips")
+            reader.report(inner.path("strip_path"), at: inner.offset("strip_path"), "has no effect without \"path\"")
         }
         if http.skipsVerification, http.upstream != .https {
-            let message = "is for replicas with HTTPS; set \"upstream\": \"https\", or remove it"
+            let message = "applies only to replicas that serve HTTPS; set \"upstream\": \"https\", or remove it"
             reader.report(inner.path("insecure_skip_verify"), at: inner.offset("insecure_skip_verify"), message)
         }
         return http
     }
 
-    /// `tls`: a bool, `"internal"`, or the paths of files; nil is no HTTPS.
+    /// Decodes `tls`: a Boolean, `"internal"`, or the paths of certificate files. Returns `nil` if HTTPS is off.
     private mutating func certificate(_ fields: DocumentReader.Fields) -> Endpoint.HTTP.Certificate? {
         guard let node = fields.node("tls") else { return nil }
         switch node.value {
         case .string(let text):
             if text.lowercased() == "internal" { return .ownAuthority }
-            let message = "\(quoted(text)) is not true, false, \"internal\" or the files of a certificate"
+            let message =
+                "invalid value \(quoted(text)): use true, false, \"internal\" or an object with \"certificate\" and "
+                + "\"key\""
             reader.report(fields.path("tls"), at: node.offset, message)
             return nil
         case .object:
@@ -67,7 +69,7 @@ extension AppDecoder {
 
     private mutating func file(_ fields: DocumentReader.Fields, _ field: String) -> String? {
         guard fields.node(field) != nil else {
-            reader.report(fields.path(field), at: fields.offset(field), "is missing; give it the path of a file")
+            reader.report(fields.path(field), at: fields.offset(field), "is missing; set the path of a PEM file")
             return nil
         }
         guard let path = reader.string(fields, field) else { return nil }
@@ -76,7 +78,7 @@ extension AppDecoder {
         return nil
     }
 
-    /// The longest path of an endpoint: more is a mistake.
+    /// The maximum length of an endpoint's path prefix.
     private static let maximumPathBytes = 256
 
     private mutating func prefix(_ fields: DocumentReader.Fields) -> String {
@@ -90,7 +92,7 @@ extension AppDecoder {
         reader.report(
             fields.path("path"),
             at: fields.offset("path"),
-            "\(quoted(text)) is not the start of a path such as \"/api\""
+            "invalid path prefix \(quoted(text)): use a path such as \"/api\""
         )
         return ""
     }
@@ -111,7 +113,7 @@ extension AppDecoder {
         var headers: [String: String] = [:]
         for (key, value, place) in reader.stringMap(fields, field) {
             if !Self.isHeaderName(key) {
-                reader.report(place.path, at: place.node.offset, "\(quoted(key)) is not the name of an HTTP header")
+                reader.report(place.path, at: place.node.offset, "invalid HTTP header name \(quoted(key))")
             } else if value.utf8.contains(where: { $0 < 0x20 && $0 != 0x09 || $0 == 0x7F }) {
                 let message = "the value of header \(quoted(key)) contains a line break or control character; remove it"
                 reader.report(place.path, at: place.node.offset, message)
@@ -122,8 +124,8 @@ extension AppDecoder {
         return headers
     }
 
-    /// Whether a text is a token of RFC 9110, section 5.6.2, or one with `?` in it: Caddy has `+`, `-` and `?` before
-    /// names.
+    /// Returns whether `text` is a token (RFC 9110, section 5.6.2). `?` is also allowed, because Caddy uses `+`, `-`
+    /// and `?` as header name prefixes.
     private static func isHeaderName(_ text: String) -> Bool {
         let marks = "!#$%&'*+-.^_`|~?"
         return !text.isEmpty && text.utf8.count <= 256
@@ -134,7 +136,7 @@ extension AppDecoder {
             }
     }
 
-    /// The longest list of directives: Caddy reads them again with each of its configurations.
+    /// The maximum total size of an endpoint's directives. Caddy parses them again on every configuration change.
     private static let maximumDirectiveBytes = 16 << 10
 
     private mutating func directives(_ fields: DocumentReader.Fields) -> [String] {
@@ -145,25 +147,25 @@ extension AppDecoder {
         return []
     }
 
-    /// The bytes of a bcrypt hash: `$2a$14$` and 53 characters.
+    /// The length of a bcrypt hash: a prefix such as `$2a$14$`, and 53 characters.
     private static let hashBytes = 60
 
     private mutating func users(_ fields: DocumentReader.Fields) -> [String: String] {
         var users: [String: String] = [:]
         for (name, hash, place) in reader.stringMap(fields, "basic_auth") {
-            // Caddy replaces `{…}`, and refuses the configuration of all apps if nothing is left.
+            // Caddy expands `{…}` placeholders. If a name expands to nothing, it rejects the configuration of all apps.
             if name.isEmpty || name.utf8.contains(where: { $0 < 0x20 || ":{".utf8.contains($0) })
                 || name.utf8.count > 256
             {
                 reader.report(
                     place.path,
                     at: place.node.offset,
-                    "\(quoted(name)) is not a user's name without \":\" and \"{\""
+                    "invalid user name \(quoted(name)): use 1 to 256 bytes without \":\", \"{\" or control characters"
                 )
             } else if !hash.hasPrefix("$2") || hash.utf8.count != Self.hashBytes
                 || hash.utf8.contains(UInt8(ascii: "{"))
             {
-                let message = "is not the bcrypt hash of a password; make one with: caddy hash-password"
+                let message = "invalid password hash; create a bcrypt hash with: caddy hash-password"
                 reader.report(place.path, at: place.node.offset, message)
             } else {
                 users[name] = hash

@@ -1,12 +1,12 @@
-/// `health_check` of a service.
+/// Decodes a service's `health_check`.
 extension AppDecoder {
-    /// The shortest and the longest time between probes.
-    private static let healthTimes = Duration.milliseconds(100)...Duration.seconds(86_400)
+    /// The valid range of health check intervals and timeouts.
+    static let healthTimes = Duration.milliseconds(100)...Duration.seconds(86_400)
     private static let healthHints = [
         "test": "use \"command\"", "disable": "use \"type\": \"none\"", "url": "use \"port\" and \"path\"",
     ]
 
-    /// The kinds of probes, with their fields.
+    /// The fields that each type of probe accepts.
     private static let probes: [String: [String]] = [
         "exec": ["command"], "tcp": ["port"], "http": ["port", "path", "headers", "status", "body"],
         "grpc": ["port", "service"], "none": [],
@@ -40,14 +40,14 @@ extension AppDecoder {
         }
         guard let own = Self.probes[type] else {
             let message =
-                "\(quoted(type)) is not a kind of health check (\"exec\", \"tcp\", \"http\", \"grpc\" or \"none\")"
+                "invalid health check type \(quoted(type)): use \"exec\", \"tcp\", \"http\", \"grpc\" or \"none\""
             reader.report(fields.path("type"), at: fields.offset("type"), message)
             return nil
         }
         let all = Self.probes.values.flatMap { $0 }
         for field in AppSchema.healthCheck.names
         where fields.node(field) != nil && all.contains(field) && !own.contains(field) {
-            let message = "is not a field of a health check of type \"\(type)\"; remove it"
+            let message = "does not apply to a health check of type \"\(type)\"; remove it"
             reader.report(fields.path(field), at: fields.offset(field), message)
         }
         switch type {
@@ -78,7 +78,7 @@ extension AppDecoder {
     private mutating func command(_ fields: DocumentReader.Fields) -> [String]? {
         let command = limitedStrings(fields, "command").map(\.text)
         if let program = command.first, !program.isEmpty { return command }
-        let message = "is empty; give the program to run and its arguments"
+        let message = "is empty; set the command to run and its arguments"
         reader.report(fields.path("command"), at: fields.offset("command"), message)
         return nil
     }
@@ -87,7 +87,7 @@ extension AppDecoder {
         guard fields.node("path") != nil else { return "/" }
         guard let text = reader.string(fields, "path") else { return nil }
         guard text.hasPrefix("/"), text.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) else {
-            let message = "\(quoted(text)) is not the path of a URL such as \"/healthz\""
+            let message = "invalid URL path \(quoted(text)): use a path such as \"/healthz\""
             reader.report(fields.path("path"), at: fields.offset("path"), message)
             return nil
         }
@@ -109,20 +109,20 @@ extension AppDecoder {
         guard (1...2).contains(bounds.count), let first = bounds.first, let last = bounds.last, first <= last,
             bounds.allSatisfy((100...599).contains)
         else {
-            let message = "\(quoted(text)) is not an HTTP status such as 200 or \"200-299\""
+            let message = "invalid HTTP status \(quoted(text)): use a code such as 200 or a range such as \"200-299\""
             reader.report(fields.path("status"), at: node.offset, message)
             return nil
         }
         return first...last
     }
 
-    /// A text that people look for in a page; more is a mistake.
+    /// The maximum length of the text that an HTTP probe searches for.
     private static let maximumBodyBytes = 1024
 
     private mutating func grpcService(_ fields: DocumentReader.Fields) -> String {
         let name = text(fields, "service", atMost: 256)
         if name.isEmpty || Name.isWord(Substring(name), marks: "._-/") { return name }
-        let message = "\(quoted(name)) is not the name of a gRPC service such as \"shop.v1.Cart\""
+        let message = "invalid gRPC service name \(quoted(name)): use a name such as \"shop.v1.Cart\""
         reader.report(fields.path("service"), at: fields.offset("service"), message)
         return ""
     }
@@ -136,7 +136,7 @@ extension AppDecoder {
 }
 
 extension HealthCheck.Probe {
-    /// Whether it connects to the replica.
+    /// Whether the probe connects to the replica over the network.
     var needsNetwork: Bool {
         switch self {
         case .exec, .none: false

@@ -1,6 +1,6 @@
 // The fields `job`, `pre_start` and `depends_on`.
 extension AppDecoder {
-    private static let timeouts = Duration.seconds(1)...Duration.seconds(7 * 86_400)
+    static let jobTimeouts = Duration.seconds(1)...Duration.seconds(7 * 86_400)
 
     mutating func job(_ fields: DocumentReader.Fields) -> JobPolicy? {
         if fields.isNull("job") {
@@ -16,7 +16,7 @@ extension AppDecoder {
         }
         job.timeZone = reader.string(inner, "timezone")
         if let zone = job.timeZone, !TimeZoneRules.isValidName(zone) {
-            report("timezone", of: inner, "\(quoted(zone)) is not a time zone such as \"Europe/Berlin\"")
+            report("timezone", of: inner, "invalid time zone \(quoted(zone)): use a name such as \"Europe/Berlin\"")
         } else if job.timeZone != nil, inner.node("schedule") == nil {
             report("timezone", of: inner, "has no effect without a \"schedule\"")
         }
@@ -30,7 +30,7 @@ extension AppDecoder {
         }
         let retries = reader.integer(inner, "retries", "a number of retries", in: 0...UInt64(JobPolicy.maximumRetries))
         job.retries = Int(retries ?? 0)
-        job.timeout = reader.duration(inner, "timeout", in: Self.timeouts) ?? job.timeout
+        job.timeout = reader.duration(inner, "timeout", in: Self.jobTimeouts) ?? job.timeout
         return job
     }
 
@@ -57,12 +57,12 @@ extension AppDecoder {
             else { return nil }
             var step = PreStartStep(command: limitedStrings(inner, "command").map(\.text))
             if step.command.first ?? "" == "" {
-                report("command", of: inner, "must name a program, such as [\"./manage.py\", \"migrate\"]")
+                report("command", of: inner, "must be a command, such as [\"./manage.py\", \"migrate\"]")
             }
             step.user = user(inner)
             step.workdir = workdir(inner)
             step.env = environment(inner)
-            step.timeout = reader.duration(inner, "timeout", in: Self.timeouts) ?? step.timeout
+            step.timeout = reader.duration(inner, "timeout", in: Self.jobTimeouts) ?? step.timeout
             return step
         }
     }

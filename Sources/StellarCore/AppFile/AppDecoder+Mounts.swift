@@ -23,7 +23,7 @@ extension AppDecoder {
         if let destination {
             let key = PathRule.normal(destination)
             if let first = taken[key] {
-                let message = "\(quoted(destination)) is the destination of \(first) too; give each mount its own"
+                let message = "\(quoted(destination)) is already the destination of \(first); use another path"
                 reader.report(fields.path("destination"), at: fields.offset("destination"), message)
             } else {
                 taken[key] = place.path
@@ -32,7 +32,11 @@ extension AppDecoder {
         let options = options(fields, isBind: type == "bind")
         let creates = reader.bool(fields, "create") ?? false
         if creates, let type, type != "bind" {
-            reader.report(fields.path("create"), at: fields.offset("create"), "is for bind mounts, not for \(type)")
+            reader.report(
+                fields.path("create"),
+                at: fields.offset("create"),
+                "applies only to bind mounts, not to \(type)"
+            )
         }
         guard let type, let source, let destination else { return nil }
         return Mount(
@@ -44,13 +48,13 @@ extension AppDecoder {
         )
     }
 
-    /// The type; `bind` if it is missing or empty.
+    /// Decodes the mount type, which defaults to `bind`.
     private mutating func type(_ fields: DocumentReader.Fields) -> String? {
         guard fields.node("type") != nil else { return "bind" }
         guard let text = reader.string(fields, "type") else { return nil }
         if text.isEmpty { return "bind" }
         guard Mount.knownTypes.contains(text) else {
-            let message = "\(quoted(text)) is not a mount type (\(Mount.knownTypes.joined(separator: ", ")))"
+            let message = "invalid mount type \(quoted(text)): use one of \(Mount.knownTypes.joined(separator: ", "))"
             reader.report(fields.path("type"), at: fields.offset("type"), message)
             return nil
         }
@@ -67,7 +71,7 @@ extension AppDecoder {
         }
         guard type == "bind" else { return text.isEmpty ? type : text }
         if text.isEmpty {
-            let message = "is missing; give the path on the node, such as \"/srv/data\""
+            let message = "is missing; set the path on the node, such as \"/srv/data\""
             reader.report(fields.path("source"), at: fields.offset("source"), message)
             return nil
         }
@@ -80,14 +84,14 @@ extension AppDecoder {
 
     mutating func destination(_ fields: DocumentReader.Fields) -> String? {
         guard fields.node("destination") != nil else {
-            let message = "is missing; give the path in the container, such as \"/data\""
+            let message = "is missing; set the path in the container, such as \"/data\""
             reader.report(fields.path("destination"), at: fields.offset("destination"), message)
             return nil
         }
         guard let text = reader.string(fields, "destination") else { return nil }
         let problem =
             PathRule.normal(text) == "/" && text.hasPrefix("/")
-            ? "\"/\" is the image's root file system; mount below it" : PathRule.problem(with: text)
+            ? "\"/\" is the image's root file system; use a path below it" : PathRule.problem(with: text)
         if let problem {
             reader.report(fields.path("destination"), at: fields.offset("destination"), problem)
             return nil
@@ -95,8 +99,8 @@ extension AppDecoder {
         return text
     }
 
-    /// The options of a bind mount, as runc has them: flags of mount(2), mount_setattr(2) and propagation. It would ignore
-    /// any other word, such as a misspelled `ro`.
+    /// The bind mount options that runc supports: mount(2), mount_setattr(2) and propagation flags. runc silently
+    /// ignores any other option, such as a misspelled `ro`.
     private static let bindOptions: Set<String> = [
         "ro", "rw", "exec", "noexec", "suid", "nosuid", "dev", "nodev", "atime", "noatime", "diratime", "nodiratime",
         "relatime", "norelatime", "strictatime", "nostrictatime", "symfollow", "nosymfollow", "rro", "rrw", "rexec",
@@ -106,23 +110,23 @@ extension AppDecoder {
         "runbindable",
     ]
 
-    /// The options of mount(8), one word each; the comma is mount's own separator. This reports contradictions, and unknown
-    /// options of bind mounts. The kernel reports options that another file system does not have.
+    /// Decodes mount(8) options, one per string. Reports contradictory options and unknown bind mount options. The
+    /// kernel validates the options of other file systems.
     private mutating func options(_ fields: DocumentReader.Fields, isBind: Bool) -> [String] {
         let opposites = ["ro": "rw", "rw": "ro", "noexec": "exec", "nosuid": "suid", "nodev": "dev"]
         var options: [String] = []
         for (given, place) in limitedStrings(fields, "options") {
-            // Docker's word.
+            // Docker spells it "readonly".
             let text = given == "readonly" ? "ro" : given
             if text.isEmpty || text.contains(where: { $0 == "," || $0.isWhitespace }) {
-                let message = "\(quoted(text)) is not one mount option; write each option as its own string"
+                let message = "invalid mount option \(quoted(text)): write each option as its own string"
                 reader.report(place.path, at: place.node.offset, message)
             } else if isBind, !Self.bindOptions.contains(text) {
-                let message = "\(quoted(text)) is not an option of a bind mount; for a read-only one use \"ro\""
+                let message = "invalid bind mount option \(quoted(text)); for a read-only mount, use \"ro\""
                 reader.report(place.path, at: place.node.offset, message)
             } else if !isBind, Mount.operations.contains(text) {
                 let message =
-                    "\(quoted(text)) is no option of this type; for a folder of the node use the type \"bind\""
+                    "invalid option \(quoted(text)) for this mount type; to mount a host directory, use type \"bind\""
                 reader.report(place.path, at: place.node.offset, message)
             } else if let other = options.first(where: { opposites[text] == $0 || opposites[$0] == text }) {
                 let message = "\(quoted(text)) contradicts \(quoted(other)); keep one"

@@ -1,7 +1,7 @@
 extension AppDecoder {
     // MARK: Restart
 
-    /// The policy: true, false, the name of a condition, or an object.
+    /// Decodes `restart`: a Boolean, the name of a condition, or an object.
     mutating func restart(_ fields: DocumentReader.Fields) -> RestartPolicy? {
         guard let node = fields.node("restart") else { return nil }
         switch node.value {
@@ -25,15 +25,14 @@ extension AppDecoder {
             "never": .never,
         ]
         if let condition = words[text.lowercased()] { return condition }
-        let message = "\(quoted(text)) is not a restart condition (\"always\", \"on-failure\" or \"never\")"
+        let message = "invalid restart condition \(quoted(text)): use \"always\", \"on-failure\" or \"never\""
         reader.report(path, at: node.offset, message)
         return nil
     }
 
-    /// The shortest and the longest wait: with a shorter one, a container that cannot start keeps a CPU busy; with a
-    /// longer one, it looks forgotten.
-    private static let restartDelays = Duration.milliseconds(100)...Duration.seconds(86_400)
-    /// The largest limit of restarts in a row: more are no limit in practice.
+    /// The valid range of restart delays. The lower bound stops a crash loop from keeping a CPU busy.
+    static let restartDelays = Duration.milliseconds(100)...Duration.seconds(86_400)
+    /// The maximum value of `max_retries`.
     static let maximumRetries: UInt64 = 1_000_000
 
     private mutating func restartObject(_ node: JSONNode, _ path: String) -> RestartPolicy? {
@@ -71,7 +70,7 @@ extension AppDecoder {
         let most = 1...UInt64(AppFile.maximumReplicas)
         policy.maxParallel =
             reader.integer(inner, "max_parallel", "a number of replicas", in: most).map { Int($0) } ?? 1
-        policy.order = choice(inner, "order", "an order")
+        policy.order = choice(inner, "order", "an update order")
         policy.minHealthyTime =
             reader.duration(inner, "min_healthy_time", in: .zero...Self.longestUpdate)
         policy.progressDeadline =
@@ -82,12 +81,12 @@ extension AppDecoder {
             let message = "must be longer than \"min_healthy_time\", or no replica can become ready in time"
             reader.report(inner.path("progress_deadline"), at: inner.offset("progress_deadline"), message)
         }
-        policy.onFailure = choice(inner, "on_failure", "an answer to a failure") ?? policy.onFailure
+        policy.onFailure = choice(inner, "on_failure", "a failure action") ?? policy.onFailure
         return policy
     }
 
-    /// A longer wait for one replica is a mistake.
-    private static let longestUpdate = Duration.seconds(86_400)
+    /// The maximum value of `min_healthy_time` and `progress_deadline`.
+    static let longestUpdate = Duration.seconds(86_400)
 
     // MARK: Resources
 
@@ -110,7 +109,7 @@ extension AppDecoder {
         return resources
     }
 
-    /// CPUs as `0.5`, `"0.5"` or `"500m"`, in thousandths.
+    /// Decodes a CPU limit such as `0.5`, `"0.5"` or `"500m"`, in thousandths of a CPU.
     private mutating func cpu(_ fields: DocumentReader.Fields) -> UInt64? {
         guard let node = fields.node("cpu") else { return nil }
         let path = fields.path("cpu")
@@ -125,23 +124,23 @@ extension AppDecoder {
             let isMillis = text.hasSuffix("m")
             millis = ExactDecimal(isMillis ? String(text.dropLast()) : text)?.integer(times: isMillis ? 1 : 1000)
         default:
-            reader.expected("CPUs such as 0.5 or \"500m\"", node, path)
+            reader.expected("a number of CPUs such as 0.5 or \"500m\"", node, path)
             return nil
         }
         guard let millis, (Resources.minimumCPUMillis...Resources.maximumCPUMillis).contains(millis) else {
-            let message = "\(shown) is not a number of CPUs such as 0.5 or \"500m\" (0.01 to 8192, in thousandths)"
+            let message = "invalid CPU limit \(shown): use 0.01 to 8192 CPUs in steps of 0.001, such as 0.5 or \"500m\""
             reader.report(path, at: node.offset, message)
             return nil
         }
         return millis
     }
 
-    /// A score of proc(5): -1000 to 1000.
+    /// Decodes `oom_score_adj`, from -1000 to 1000. See proc(5).
     private mutating func outOfMemoryScore(_ fields: DocumentReader.Fields) -> Int? {
         let name = "oom_score_adj"
         guard let node = fields.node(name) else { return nil }
         if case .number(let text) = node.value, let score = Int(text), (-1000...1000).contains(score) { return score }
-        reader.report(fields.path(name), at: node.offset, "is not a score (-1000 to 1000)")
+        reader.report(fields.path(name), at: node.offset, "must be a whole number from -1000 to 1000")
         return nil
     }
 
@@ -150,21 +149,22 @@ extension AppDecoder {
         guard bytes >= Resources.minimumMemory else {
             let minimum = "\(Resources.minimumMemory >> 20)MiB"
             let message =
-                "\(bytes) bytes are too few to start a container; use at least \(minimum), or remove the limit"
+                "\(bytes) bytes is too little memory to start a container; use at least \(minimum), or remove the limit"
             reader.report(fields.path("memory"), at: fields.offset("memory"), message)
             return nil
         }
         return bytes
     }
 
-    /// A size in bytes, from a number or a text with a unit.
+    /// Decodes a size in bytes, from a number or a string with a unit.
     mutating func bytes(_ fields: DocumentReader.Fields, _ name: String) -> UInt64? {
         guard let node = fields.node(name) else { return nil }
         let path = fields.path(name)
         switch node.value {
         case .number(let text):
             guard let value = ExactDecimal(text)?.integer() else {
-                let message = "\(text.prefix(40)) is not a number of bytes; write bytes or a text such as \"256MB\""
+                let message =
+                    "invalid size \(text.prefix(40)): use a whole number of bytes, or a size such as \"256MB\""
                 reader.report(path, at: node.offset, message)
                 return nil
             }
@@ -177,7 +177,7 @@ extension AppDecoder {
                 return nil
             }
         default:
-            reader.expected("bytes or a text such as \"256MB\"", node, path)
+            reader.expected("a number of bytes or a size such as \"256MB\"", node, path)
             return nil
         }
     }

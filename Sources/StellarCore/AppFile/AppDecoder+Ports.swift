@@ -1,5 +1,5 @@
 extension AppDecoder {
-    /// Entries as `"8080:80"`, or `{"port": "8080:80", "mode": "host"}`.
+    /// Decodes entries such as `"8080:80"` or `{"port": "8080:80", "mode": "host"}`.
     mutating func ports(_ fields: DocumentReader.Fields) -> [PublishedPort] {
         let places = reader.list(fields, "ports", of: "strings such as \"8080:80\"")
         guard withinLimit(places, fields, "ports") else { return [] }
@@ -13,7 +13,7 @@ extension AppDecoder {
             guard let (ports, kind) = entry.unpublishedPorts else { continue }
             for port in ports where !endpoints.contains(where: { $0.port == port && $0.protocol == kind }) {
                 guard endpoints.count < AppFile.maximumListLength else {
-                    let message = "makes more than \(AppFile.maximumListLength) endpoints; list fewer ports"
+                    let message = "creates more than \(AppFile.maximumListLength) endpoints; list fewer ports"
                     return reader.report(fields.path("ports"), at: entry.offset, message)
                 }
                 endpoints.append(Endpoint(service: "\(kind.rawValue)-\(port)", protocol: kind, port: port))
@@ -30,7 +30,7 @@ extension AppDecoder {
             return nil
         }
         guard fields.node("port") != nil else {
-            let message = "is missing; give it ports such as \"8080:80\""
+            let message = "is missing; set a port mapping such as \"8080:80\""
             reader.report(fields.path("port"), at: fields.offset("port"), message)
             return nil
         }
@@ -39,7 +39,7 @@ extension AppDecoder {
         guard let word = reader.string(fields, "mode"), !word.isEmpty else { return published }
         published?.mode = PublishedPort.Mode(rawValue: word.lowercased())
         if PublishedPort.Mode(rawValue: word.lowercased()) == nil {
-            let message = "\(quoted(word)) is not a mode (\"host\" or \"mesh\")"
+            let message = "invalid port mode \(quoted(word)): use \"host\" or \"mesh\""
             reader.report(fields.path("mode"), at: fields.offset("mode"), message)
         }
         return published
@@ -54,19 +54,19 @@ extension AppDecoder {
         }
     }
 
-    /// Two services cannot have one port of the nodes.
+    /// Checks that no two published ports in the app overlap.
     mutating func checkPorts(_ services: [(service: Service, place: DocumentReader.Place)]) {
         var seen: [(port: PublishedPort, path: String)] = []
         for (service, place) in services {
             for (index, port) in zip(place.node.indicesOfPublishedPorts, service.ports) {
                 let path = "\(place.path).ports[\(index)]"
                 if let first = seen.first(where: { $0.port.overlaps(port) }) {
-                    reader.report(path, at: place.node.offset, "has ports of \(first.path); give each port once")
+                    reader.report(path, at: place.node.offset, "overlaps \(first.path); publish each port only once")
                 }
                 seen.append((port, path))
-                // The comparison of each with each would take long.
+                // This check is quadratic, so limit the number of entries.
                 guard seen.count <= AppFile.maximumListLength else {
-                    let limit = "with this service the app has more than \(AppFile.maximumListLength) entries of ports"
+                    let limit = "the app has more than \(AppFile.maximumListLength) published port entries"
                     return reader.report("\(place.path).ports", at: place.node.offset, "\(limit); use ranges")
                 }
             }

@@ -14,21 +14,22 @@ extension AppDecoder {
         if case .string(let text)? = inner.node("user")?.value, !text.isEmpty,
             let other = ["uid", "gid"].first(where: { inner.node($0) != nil })
         {
-            let message = "\"user\" and \"\(other)\" exclude each other; keep one"
+            let message = "\"user\" cannot be combined with \"\(other)\"; remove one of them"
             reader.report(inner.path("user"), at: inner.offset("user"), message)
         }
         process.args = limitedStrings(inner, "args").map(\.text)
         if process.args.first == "" {
-            reader.report(inner.path("args") + "[0]", at: inner.offset("args"), "is empty; give the program to run")
+            reader.report(inner.path("args") + "[0]", at: inner.offset("args"), "is empty; set the command to run")
         }
         process.entrypoint = limitedStrings(inner, "entrypoint").map(\.text)
         process.command = limitedStrings(inner, "command").map(\.text)
         if !process.args.isEmpty, let other = ["entrypoint", "command"].first(where: { inner.node($0) != nil }) {
-            let message = "\"args\" replaces entrypoint and command of the image; remove it, or \"\(other)\""
+            let message =
+                "cannot be combined with \"\(other)\", because \"args\" replaces both the entrypoint and the command"
             reader.report(inner.path("args"), at: inner.offset("args"), message)
         }
         if process.entrypoint.first == "" {
-            let message = "is empty; give the program to run"
+            let message = "is empty; set the command to run"
             reader.report(inner.path("entrypoint") + "[0]", at: inner.offset("entrypoint"), message)
         }
         process.env = environment(inner)
@@ -47,7 +48,7 @@ extension AppDecoder {
     mutating func user(_ fields: DocumentReader.Fields) -> String? {
         guard let text = reader.string(fields, "user"), !text.isEmpty else { return nil }
         let parts = text.split(separator: ":", omittingEmptySubsequences: false)
-        // More than the names of useradd(8): images come from many tools.
+        // This is more permissive than useradd(8), because images are built with many different tools.
         let fits =
             parts.count <= 2
             && parts.allSatisfy { part in
@@ -55,7 +56,7 @@ extension AppDecoder {
                     && part.unicodeScalars.allSatisfy { !$0.properties.isWhitespace && $0.value >= 0x20 && $0 != "/" }
             }
         guard fits else {
-            let message = "\(quoted(text)) is not a user (NAME, NAME:GROUP, UID or UID:GID)"
+            let message = "invalid user \(quoted(text)): use NAME, NAME:GROUP, UID or UID:GID"
             reader.report(fields.path("user"), at: fields.offset("user"), message)
             return nil
         }
@@ -71,7 +72,7 @@ extension AppDecoder {
                 reader.report(
                     place.path,
                     at: place.node.offset,
-                    "\(quoted(text)) is not a variable such as \"KEY=value\""
+                    "invalid environment variable \(quoted(text)): use \"KEY=value\""
                 )
             } else if !seen.insert(key).inserted {
                 reader.report(place.path, at: place.node.offset, "the variable \(quoted(key)) is given twice; keep one")
@@ -107,8 +108,10 @@ extension AppDecoder {
                 let near =
                     Suggestion.nearest(to: "cap_" + text.lowercased(), in: Capabilities.known)
                     ?? Suggestion.nearest(to: text.lowercased(), in: Capabilities.known)
-                let fix = near.map { "; did you mean \(quoted($0))?" } ?? " such as \"NET_ADMIN\", or \"ALL\""
-                reader.report(place.path, at: place.node.offset, "\(quoted(text)) is not a Linux capability\(fix)")
+                let fix =
+                    near.map { "; did you mean \(quoted($0))?" }
+                    ?? ": use a name such as \"NET_ADMIN\", or \"ALL\""
+                reader.report(place.path, at: place.node.offset, "invalid capability \(quoted(text))\(fix)")
                 continue
             }
             if !names.contains(name) { names.append(name) }
@@ -117,24 +120,24 @@ extension AppDecoder {
     }
 }
 
-/// The rule for paths of nodes and containers.
+/// Validates and normalizes host and container paths.
 enum PathRule {
-    /// The most bytes of a path: the kernel's PATH_MAX without the final NUL.
+    /// The maximum length of a path in bytes: `PATH_MAX`, minus the terminating NUL.
     static let maximumLength = 4095
 
-    /// What is wrong with a path; nil if it is absolute, not too long and without `..`.
+    /// Returns an error message, or `nil` if the path is absolute, is not too long and has no `..` component.
     static func problem(with path: String) -> String? {
-        if !path.isAbsolutePath { return "\(quoted(path)) is not an absolute path; begin it with \"/\"" }
+        if !path.isAbsolutePath { return "invalid path \(quoted(path)): use an absolute path, starting with \"/\"" }
         if path.utf8.count > maximumLength {
             return "\(quoted(path)) has \(path.utf8.count) bytes; the limit is \(maximumLength)"
         }
         if path.pathParts.contains("..") {
-            return "\(quoted(path)) contains \"..\"; write the path without it"
+            return "invalid path \(quoted(path)): it must not contain \"..\""
         }
         return nil
     }
 
-    /// The path without repeated slashes, final slashes and `.`.
+    /// Returns the path without repeated slashes, trailing slashes or `.` components.
     static func normal(_ path: String) -> String {
         "/" + path.pathParts.joined(separator: "/")
     }

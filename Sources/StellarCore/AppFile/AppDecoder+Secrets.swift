@@ -65,7 +65,7 @@ extension AppDecoder {
             if let mode = UInt32(text, radix: 8), mode <= 0o777 {
                 file.mode = mode
             } else {
-                let message = "\(quoted(text)) is not an octal file mode such as \"0400\""
+                let message = "invalid mode \(quoted(text)): use an octal file mode such as \"0400\""
                 reader.report(fields.path("mode"), at: fields.offset("mode"), message)
             }
         }
@@ -105,25 +105,6 @@ extension AppDecoder {
         reader.report(path, at: offset, problem)
         return false
     }
-}
-
-extension AppSchema {
-    static let secretSource = JSONSchema.object([
-        ("generate", .boolean.described("If true, the first deploy generates a value.")),
-        ("file", .string.described("The file that sctl reads the value from.")),
-        ("environment", .string.described("The environment variable that sctl reads the value from.")),
-    ])
-
-    static let secretFile = JSONSchema.object(
-        required: ["name"],
-        [
-            ("name", .string.described("The name of the secret.")),
-            ("destination", .string.described("The path in the container. The default is /run/secrets/NAME.")),
-            ("mode", .string.described("The file's permissions in octal. The default is 0444.")),
-            ("uid", .integer(0...Int(UInt32.max) - 1).described("The file's owner.")),
-            ("gid", .integer(0...Int(UInt32.max) - 1).described("The file's group.")),
-        ]
-    )
 }
 
 extension AppFile {

@@ -1,5 +1,5 @@
 extension AppDecoder {
-    /// Hints for the field names of other tools, above all of compose files.
+    /// Hints for field names from other formats, mainly compose files.
     static let serviceHints = [
         "instances": "use \"replicas\"",
         "command": "put it in \"process\"",
@@ -19,9 +19,9 @@ extension AppDecoder {
         "mem_limit": "use \"resources\": {\"memory\": …}",
         "entrypoint": "put it in \"process\"",
         "working_dir": "use \"process\": {\"workdir\": …}",
-        "container_name": "the id of a container is <app>.<service>.<replica>",
+        "container_name": "containers are always named <app>.<service>.<replica>",
         "networks": "containers join the cluster's network unless \"network\" is false",
-        "expose": "containers reach all ports of each other; \"ports\" publishes one on the nodes",
+        "expose": "replicas can reach each other on all ports; to publish a port, use \"ports\"",
         "tmpfs": "use \"mounts\" with \"type\": \"tmpfs\"",
         "schedule": "put it in \"job\"",
         "scale": "use \"replicas\"",
@@ -34,23 +34,23 @@ extension AppDecoder {
         "deploy": "use \"replicas\", \"mode\", \"resources\", \"restart\", \"update\" and \"placement_preference\"",
         "update_config": "use \"update\"",
         "device_cgroup_rules": "use \"devices\"",
-        "domainname": "write it into \"hostname\"",
+        "domainname": "include the domain in \"hostname\"",
         "env_file": "put the variables in \"process\", as \"env\"",
         "links": "containers find each other by name: <app>.<service>.stellar",
         "mem_reservation": "use \"resources\": {\"memory\": …}",
-        "memswap_limit": "\"resources\": {\"memory\": …} has the swap in it",
+        "memswap_limit": "\"resources\": {\"memory\": …} includes swap",
         "network_mode": "use \"network\"",
         "oom_score_adj": "put it in \"resources\"",
         "oom_kill_disable": "use \"resources\": {\"oom_score_adj\": …}",
         "pids_limit": "use \"resources\": {\"pids\": …}",
-        "platform": "a node takes the image's variant for its own platform",
+        "platform": "each node pulls the image for its own platform",
         "profiles": "put the services into different apps",
         "configs": "use \"files\"",
         "security_opt": "use \"no_new_privileges\", \"privileged\" or \"capabilities\"",
         "userns_mode": "use \"userns\"",
     ]
 
-    /// The longest grace period: enough for a process to save its state, and a delete still ends.
+    /// The maximum `stop_grace_period`. It leaves time to save state, but keeps a delete from blocking indefinitely.
     static let maximumStopGracePeriod = Duration.seconds(3600)
 
     mutating func service(_ node: JSONNode, _ path: String, app: String? = nil) -> Service? {
@@ -64,19 +64,19 @@ extension AppDecoder {
         return service
     }
 
-    /// Checks rules of several fields.
+    /// Checks the rules that involve several fields.
     private mutating func checkTogether(_ service: Service, _ fields: DocumentReader.Fields, app: String?) {
         if !service.network, !service.endpoints.isEmpty {
-            let message = "a service without network cannot have endpoints; remove \"network\": false or the endpoints"
+            let message = "a service with \"network\": false cannot have endpoints; remove one of the two"
             reader.report(fields.path("endpoints"), at: fields.offset("endpoints"), message)
         }
         if !service.network, !service.ports.isEmpty {
-            let message = "a service without network cannot have ports; remove \"network\": false or the ports"
+            let message = "a service with \"network\": false cannot publish ports; remove one of the two"
             reader.report(fields.path("ports"), at: fields.offset("ports"), message)
         }
         if !service.network, service.healthCheck?.probe.needsNetwork == true {
             let message =
-                "a service without network has no address to check; use \"command\", or remove \"network\": false"
+                "a service with \"network\": false has no IP address to check; use a \"command\" check instead"
             reader.report(fields.path("health_check"), at: fields.offset("health_check"), message)
         }
         if service.runsOnce, service.isGlobal {
@@ -84,7 +84,7 @@ extension AppDecoder {
             reader.report(fields.path("availability"), at: fields.offset("availability"), message)
         }
         if service.runsOnce, service.update.order == .startFirst {
-            let message = "a replica that runs once cannot start before the old one stops; remove \"order\""
+            let message = "\"start_first\" does not work with \"availability\": \"once\"; remove \"order\""
             reader.report(fields.path("update"), at: fields.offset("update"), message)
         }
         checkVolumes(of: service, fields)
@@ -101,7 +101,8 @@ extension AppDecoder {
             reader.report(fields.path("capabilities"), at: fields.offset("capabilities"), message)
         }
         if service.userNamespace == .auto, service.privileged || !service.devices.isEmpty {
-            let message = "\"privileged\" and \"devices\" need the users of the node; remove them or \"userns\""
+            let message =
+                "\"privileged\" and \"devices\" do not work with \"userns\": \"auto\"; remove them or \"userns\""
             reader.report(fields.path("userns"), at: fields.offset("userns"), message)
         }
         guard let app, !service.name.isEmpty else { return }
@@ -126,7 +127,7 @@ extension AppDecoder {
         guard fields.node("image") != nil else {
             // The service's name alone could hide an image of Docker Hub, such as nginx.
             if fields.node("build") != nil { return "\(ImageReference.pushedDomain(of: nil))/build/\(service):latest" }
-            let message = "is missing; give an image such as \"docker.io/library/redis:alpine\""
+            let message = "is missing; set an image such as \"docker.io/library/redis:alpine\""
             reader.report(fields.path("image"), at: fields.offset("image"), message)
             return ""
         }
@@ -139,7 +140,7 @@ extension AppDecoder {
         }
     }
 
-    /// The name of a runtime or the path of its binary; nil if it is missing or empty, as in messages of the API.
+    /// Decodes a runtime's name or the path of its binary. An empty string counts as missing, as in protobuf messages.
     mutating func runtime(_ fields: DocumentReader.Fields) -> String? {
         let what = "a runtime such as \"\(Service.defaultRuntime)\""
         if let text = reader.string(fields, "runtime"), text.isAbsolutePath {
@@ -153,7 +154,7 @@ extension AppDecoder {
         return identifier(fields, "runtime", what)
     }
 
-    /// An identifier of containerd: at most 76 letters, digits, `.`, `_` and `-`; nil if it is missing or empty.
+    /// Decodes a containerd identifier: up to 76 letters, digits, `.`, `_` and `-`. An empty string counts as missing.
     mutating func identifier(_ fields: DocumentReader.Fields, _ field: String, _ what: String) -> String? {
         guard let text = reader.string(fields, field), !text.isEmpty else { return nil }
         let fits =
@@ -164,7 +165,11 @@ extension AppDecoder {
                     || [UInt8(ascii: "."), UInt8(ascii: "_"), UInt8(ascii: "-")].contains(byte)
             }
         guard fits else {
-            reader.report(fields.path(field), at: fields.offset(field), "\(quoted(text)) is not \(what)")
+            reader.report(
+                fields.path(field),
+                at: fields.offset(field),
+                "invalid value \(quoted(text)): expected \(what)"
+            )
             return nil
         }
         return text
@@ -184,7 +189,7 @@ extension AppDecoder {
             reader.report(
                 path,
                 at: offset,
-                "\(quoted(text)) is not the id of a node; run \"sctl cluster nodes\" for the ids"
+                "invalid node name \(quoted(text)); run \"sctl cluster nodes\" to list the nodes"
             )
         }
         return !bad
@@ -244,7 +249,7 @@ extension AppDecoder {
         return preference.isEmpty ? nil : preference
     }
 
-    /// The label keys of a spread: a list, or one string.
+    /// Decodes the label keys in `spread`, which is a list or a single string.
     private mutating func spread(_ fields: DocumentReader.Fields) -> [String] {
         let field = "spread"
         var keys: [(text: String, path: String, offset: Int)] = []
@@ -256,7 +261,11 @@ extension AppDecoder {
         var found: [String] = []
         for (text, path, offset) in keys {
             if text.isEmpty || text.contains("=") {
-                reader.report(path, at: offset, "\(quoted(text)) is not the key of a node label such as \"zone\"")
+                reader.report(
+                    path,
+                    at: offset,
+                    "invalid label key \(quoted(text)): use the key of a node label, such as \"zone\""
+                )
             } else if found.contains(text) {
                 reader.report(path, at: offset, "\(quoted(text)) is given twice; keep one")
             } else {

@@ -1,7 +1,9 @@
 extension AppDecoder {
-    /// Entries as `"data:/var/lib/mysql"`, or as objects.
+    static let standbyIntervals = Duration.seconds(10)...Duration.seconds(7 * 86_400)
+
+    /// Decodes entries such as `"data:/var/lib/mysql"`, or objects.
     ///
-    /// - Parameter mounts: the service's: no two of both share a destination.
+    /// - Parameter mounts: The service's mounts, which must not have the same destination as a volume.
     mutating func volumes(_ fields: DocumentReader.Fields, beside mounts: [Mount]) -> [Volume] {
         let places = reader.list(fields, "volumes", of: "volumes")
         guard withinLimit(places, fields, "volumes") else { return [] }
@@ -10,10 +12,11 @@ extension AppDecoder {
         for place in places {
             guard let volume = volume(place) else { continue }
             if !taken.insert(PathRule.normal(volume.destination)).inserted {
-                let message = "\(quoted(volume.destination)) has another mount or volume; give each its own destination"
+                let message =
+                    "\(quoted(volume.destination)) is already used by a mount or volume; give each its own destination"
                 reader.report(place.path, at: place.node.offset, message)
             } else if volumes.contains(where: { $0.name == volume.name && $0.contains(volume) }) {
-                let message = "two folders of volume \(volume.name) overlap; give each a \"subpath\" of its own"
+                let message = "two mounts of volume \(volume.name) overlap; give each a separate \"subpath\""
                 reader.report(place.path, at: place.node.offset, message)
             } else {
                 volumes.append(volume)
@@ -25,7 +28,7 @@ extension AppDecoder {
     private mutating func volume(_ place: DocumentReader.Place) -> Volume? {
         if case .string(let text) = place.node.value { return volume(text, place) }
         let hints = [
-            "target": "use \"destination\"", "source": "use \"name\"; for a folder of the node, use \"mounts\"",
+            "target": "use \"destination\"", "source": "use \"name\"; for a host directory, use \"mounts\"",
         ]
         guard
             let fields = reader.object(
@@ -51,7 +54,8 @@ extension AppDecoder {
         guard let subpath = reader.string(fields, "subpath"), !subpath.isEmpty else { return volume }
         volume.subpath = subpath.pathParts.joined(separator: "/")
         if subpath.isAbsolutePath || PathRule.problem(with: "/" + subpath) != nil {
-            let message = "\(quoted(subpath)) is no relative path inside the volume; write it as \"mysql/data\""
+            let message =
+                "invalid subpath \(quoted(subpath)): use a relative path inside the volume, such as \"mysql/data\""
             reader.report(fields.path("subpath"), at: fields.offset("subpath"), message)
         }
         return volume
@@ -62,11 +66,11 @@ extension AppDecoder {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
         let problem: String?
         if text.hasPrefix("/") || text.hasPrefix(".") || text.hasPrefix("~") {
-            problem = "\(quoted(text)) names a folder of the node; for that use \"mounts\""
+            problem = "\(quoted(text)) is a host path; use \"mounts\" to mount it"
         } else if parts.count < 2 || parts.count > 3 || parts.count == 3 && !["ro", "rw"].contains(parts[2]) {
-            problem = "\(quoted(text)) is no volume; write it as \"data:/var/lib/mysql\""
+            problem = "invalid volume \(quoted(text)): use NAME:PATH[:ro], such as \"data:/var/lib/mysql\""
         } else if let wrong = Name.problem(with: parts[0]) {
-            problem = "its name " + wrong
+            problem = wrong
         } else {
             problem =
                 PathRule.normal(parts[1]) == "/"
@@ -91,7 +95,7 @@ extension AppDecoder {
         var policy = StandbyPolicy()
         let copies = reader.integer(inner, "copies", "a number of copies", in: 1...UInt64(StandbyPolicy.maximumCopies))
         policy.copies = copies.map { Int($0) } ?? policy.copies
-        policy.every = reader.duration(inner, "every", in: .seconds(10) ... .seconds(7 * 86_400)) ?? policy.every
+        policy.every = reader.duration(inner, "every", in: Self.standbyIntervals) ?? policy.every
         return policy
     }
 
@@ -124,7 +128,7 @@ extension AppDecoder {
                     if volume.contains(other.volume) { return start + "one \"subpath\" must not be inside the other" }
                     if volume.scope == nil, service.duplicates(other.service), volume.writesSamePath(as: other.volume) {
                         return start
-                            + "two copies of one program would write to it, which corrupts a database. Give each "
+                            + "two copies of the same command would write to it, which corrupts a database. Give each "
                             + "service its own volume name. To share the volume anyway, use \"scope\": \"app\""
                     }
                     if service.userNamespace != other.service.userNamespace {

@@ -1,6 +1,6 @@
-/// The rules of the app file. Each function decodes one kind of node and reports its errors to ``reader``.
+/// Decodes and validates an app file. Each method decodes one kind of value and reports its errors to ``reader``.
 ///
-/// This file has the app; extensions have services, endpoints and the other parts.
+/// This file decodes the app itself. Extensions decode services, endpoints and the other parts.
 struct AppDecoder {
     var reader = DocumentReader()
     /// The names of the replicated services that do not state a number of replicas.
@@ -16,7 +16,7 @@ struct AppDecoder {
             reader.report(
                 fields.path("services"),
                 at: fields.offset("services"),
-                "is empty; an app has at least one service"
+                "is empty; an app needs at least one service"
             )
         }
         if reader.appliesLimits, places.count > AppFile.maximumServices {
@@ -39,12 +39,12 @@ struct AppDecoder {
             services.append(service)
             placed.append((service, place))
             if !service.name.isEmpty, let first = firstPath.updateValue(place.path, forKey: service.name) {
-                let message = "\(quoted(service.name)) is the name of \(first) too; give each service its own"
+                let message = "\(quoted(service.name)) is already the name of \(first); service names must be unique"
                 reader.report(place.path + ".name", at: place.node.offset, message)
             }
             total += service.replicas
             if total > AppFile.maximumReplicas, total - service.replicas <= AppFile.maximumReplicas {
-                let message = "with this service the app has more than \(AppFile.maximumReplicas) containers"
+                let message = "the app has more than \(AppFile.maximumReplicas) replicas in total"
                 reader.report(place.path + ".replicas", at: place.node.offset, message)
             }
         }
@@ -55,9 +55,9 @@ struct AppDecoder {
         return services
     }
 
-    // MARK: Fields of several kinds of nodes
+    // MARK: Shared field types
 
-    /// A required field that is a DNS label.
+    /// Decodes a required name, which must be a DNS label.
     mutating func requiredName(_ fields: DocumentReader.Fields, _ field: String, of what: String) -> String? {
         guard fields.node(field) != nil else {
             let message = "is missing; give \(what) a name such as \"redis\""
@@ -72,7 +72,7 @@ struct AppDecoder {
         return name
     }
 
-    /// One of `words`, in any case and with `-` for `_`; nil if the field is missing.
+    /// Decodes one of `words`, ignoring case and treating `-` as `_`. Returns `nil` if the field is missing or invalid.
     ///
     /// - Parameter what: the kind of value, for the error: `a mode`.
     mutating func choice(
@@ -85,7 +85,11 @@ struct AppDecoder {
         let word = text.lowercased().replacing("-", with: "_")
         if words.contains(word) { return word }
         let list = words.map { quoted($0) }.joined(separator: ", ")
-        reader.report(fields.path(field), at: fields.offset(field), "\(quoted(text)) is not \(what) (\(list))")
+        reader.report(
+            fields.path(field),
+            at: fields.offset(field),
+            "invalid value \(quoted(text)): expected \(what) (\(list))"
+        )
         return nil
     }
 
@@ -103,7 +107,11 @@ struct AppDecoder {
         var labels = Labels()
         for (text, place) in limitedStrings(fields, field, of: "strings such as \"env=prod\"") {
             guard let (key, value) = Labels.split(text) else {
-                reader.report(place.path, at: place.node.offset, "\(quoted(text)) is not a label such as \"env=prod\"")
+                reader.report(
+                    place.path,
+                    at: place.node.offset,
+                    "invalid label \(quoted(text)): use KEY=value, such as \"env=prod\""
+                )
                 continue
             }
             guard check(labelKey: key, value: value, place, reserved: reserved) else { continue }
@@ -117,7 +125,7 @@ struct AppDecoder {
 
     /// Checks one label.
     ///
-    /// - Parameter reserved: whether the daemon reserves some keys, as for labels of containers.
+    /// - Parameter reserved: Whether to reject the keys that the daemon reserves for container labels.
     mutating func check(labelKey key: String, value: String, _ place: DocumentReader.Place, reserved: Bool) -> Bool {
         var problem: String?
         if key.unicodeScalars.contains(where: { $0.properties.isWhitespace || $0.value < 0x20 }) {

@@ -1,6 +1,6 @@
-// From the model to the document: the inverse of AppDecoder. It leaves out default values.
+// Converts the model to a JSON document, omitting default values. This is the inverse of AppDecoder.
 extension AppFile {
-    /// The app in the form of the file.
+    /// Returns the app as an app file document.
     package static func node(of app: App) -> JSONNode {
         node(of: app, services: app.services.map(node(of:)))
     }
@@ -14,12 +14,12 @@ extension AppFile {
         return members.node
     }
 
-    /// A service in the form of the file.
+    /// Returns the service as it appears in an app file.
     package static func node(of service: Service) -> JSONNode {
         node(of: service, fields: ServiceField.all)
     }
 
-    /// An object with these fields of a service.
+    /// Returns an object with only the given fields of a service.
     static func node(of service: Service, fields: [ServiceField]) -> JSONNode {
         let service = service.withoutDerivedValues
         var members = ObjectBuilder()
@@ -224,7 +224,7 @@ extension AppFile {
     }
 }
 
-/// Builds an object, without empty members.
+/// Builds a JSON object, omitting empty lists and objects.
 package struct ObjectBuilder {
     private var members: [JSONNode.Member] = []
 
@@ -248,7 +248,7 @@ package struct ObjectBuilder {
         if !list.isEmpty { add(name, .array(list)) }
     }
 
-    /// Adds a map in the order of its keys.
+    /// Adds a dictionary, sorted by key.
     package mutating func add(_ name: String, map: [String: String]) {
         add(name, object: JSONNode(.map(map)))
     }

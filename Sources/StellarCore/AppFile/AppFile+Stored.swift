@@ -56,8 +56,10 @@ extension JSONNode {
 extension App: Codable {
     /// Decodes an app from the string that ``encode(to:)`` wrote.
     ///
-    /// This is meant for stored apps, and does not validate them. It fails if the app has an unknown field or a malformed
-    /// value, because ignoring a setting can be unsafe. Use `AppFile.parse` for user input.
+    /// This is meant for stored apps, and does not validate them. Use `AppFile.parse` for user input.
+    ///
+    /// - Throws: An error if the app has an unknown field or a malformed value, because ignoring a setting can be
+    ///   unsafe.
     public init(from decoder: any Decoder) throws {
         self = try AppFile.decodeStored(JSONNode(stringIn: decoder))
     }

@@ -1,29 +1,31 @@
-/// The app file: an app as JSON, the input of `sctl apps create -f`. `Docs/AppFile.md` describes all fields.
+/// Parses and writes app files, the JSON format that `sctl deploy -f` accepts.
 ///
-/// The rules of the file are the rules of all apps: ``App/validate()`` and the daemon's API check an app in the form of
-/// a file, so paths and messages are the same.
+/// `Docs/Reference/AppFile.md` describes every field. ``App/validate()`` and the daemon's API apply the same rules as
+/// the parser, and report the same paths and messages.
 public enum AppFile {
-    /// The most bytes of an app in its shortest form (``encode(_:)`` without white space): each change stores and sends
-    /// the whole app, in a message of at most 16 MiB.
+    /// The maximum size of an app encoded without white space: 1 MiB.
+    ///
+    /// Every change stores and sends the whole app, in a message of at most 16 MiB.
     public static let maximumAppSize = 1 << 20
-    /// The most bytes of a file. White space and indentation make at most five bytes of one, so ``encode(_:)`` of a
-    /// valid app always fits.
+    /// The maximum size of an app file: 8 MiB.
+    ///
+    /// Indentation makes an app at most five times larger, so the output of ``encode(_:)`` for a valid app always fits.
     public static let maximumSize = 8 * maximumAppSize
-    /// The most services of an app: each has a container, and a node's subnet has about a thousand addresses.
+    /// The maximum number of services in an app. A node's subnet has about this many IP addresses by default.
     public static let maximumServices = 1000
-    /// The most replicas of an app: its assignment has an entry for each and must fit a message of the API.
+    /// The maximum total number of replicas in an app. The assignment of all replicas must fit in one API message.
     public static let maximumReplicas = 10_000
-    /// The most entries of a list in a service (mounts, endpoints, args, …).
+    /// The maximum number of entries in a list, such as a service's mounts, endpoints or arguments.
     public static let maximumListLength = 1000
 
-    /// Reads and checks an app file.
+    /// Parses and validates an app file.
     ///
-    /// It also reads the output of `sctl apps inspect --format json`, whose member `definition` is an app file.
+    /// This also accepts the output of `sctl apps inspect --format json`, whose `definition` field is an app file.
     ///
-    /// - Parameter bytes: JSON text (RFC 8259) in UTF-8, at most ``maximumSize`` bytes.
-    /// - Returns: the app, with defaults filled in and image references in their full form.
-    /// - Throws: ``AppFileErrors`` with all errors in the order of the file, each with path, line and column. Text that
-    ///   is not JSON gives a single error without path.
+    /// - Parameter bytes: UTF-8 JSON (RFC 8259) of at most ``maximumSize`` bytes.
+    /// - Returns: The app, with defaults filled in and image references fully qualified.
+    /// - Throws: ``AppFileErrors`` with all errors in file order, each with its path, line and column. A JSON syntax
+    ///   error is reported as a single error with an empty path.
     public static func parse(_ bytes: some Sequence<UInt8>) throws(AppFileErrors) -> App {
         try AppSpec(file: Array(bytes)).app
     }
@@ -41,31 +43,32 @@ public enum AppFile {
         }
     }
 
-    /// Reads and checks the text of an app file.
+    /// Parses and validates an app file from a string.
     ///
-    /// - Parameter text: JSON text (RFC 8259), at most ``maximumSize`` bytes in UTF-8.
-    /// - Returns: the app, with defaults filled in and image references in their full form.
-    /// - Throws: ``AppFileErrors`` with all errors in the order of the file, each with path, line and column. Text that
-    ///   is not JSON gives a single error without path.
+    /// - Parameter text: JSON (RFC 8259) of at most ``maximumSize`` bytes in UTF-8.
+    /// - Returns: The app, with defaults filled in and image references fully qualified.
+    /// - Throws: ``AppFileErrors`` with all errors in file order, each with its path, line and column. A JSON syntax
+    ///   error is reported as a single error with an empty path.
     public static func parse(_ text: String) throws(AppFileErrors) -> App {
         try parse(text.utf8)
     }
 
-    /// Writes an app as a file, with members in a fixed order and without default values.
+    /// Encodes an app as an indented app file in UTF-8.
     ///
-    /// The same app always gives the same bytes. Parsing them gives the same app if it is valid.
+    /// The output is deterministic: fields are written in a fixed order, and default values are omitted. The app is not
+    /// validated. Parsing the encoding of a validated app returns an equal app.
     public static func encode(_ app: App) -> [UInt8] {
         Array(node(of: app).text(indented: true).utf8)
     }
 
-    /// Decodes and checks an app from a document. Without bytes, errors have no line and column.
+    /// Decodes and validates an app from a document. Without `bytes`, errors have no line and column.
     package static func decode(_ node: JSONNode, bytes: [UInt8]? = nil) throws(AppFileErrors) -> App {
         try AppSpec(node, bytes: bytes).app
     }
 
-    /// Decodes and checks one service from a document.
+    /// Decodes and validates one service from a document.
     ///
-    /// - Parameter path: the path of the service in the document; the paths of errors begin with it.
+    /// - Parameter path: The prefix for the paths of errors.
     package static func decodeService(_ node: JSONNode, path: String = "service") throws(AppFileErrors) -> Service {
         var decoder = AppDecoder()
         let service = decoder.service(node, path)
@@ -76,16 +79,18 @@ public enum AppFile {
 }
 
 extension App {
-    /// The app after a check by the rules of the app file, with image references in their full form.
+    /// Validates the app, and returns a copy with its image references fully qualified.
     ///
-    /// - Throws: ``AppFileErrors`` with all errors, each with its path in a file.
+    /// - Throws: ``AppFileErrors`` with all errors. Each has the path that the field would have in an app file, but no
+    ///   line or column.
     public func validated() throws(AppFileErrors) -> App {
         try AppFile.decode(AppFile.node(of: self).numbered())
     }
 
-    /// Checks the app by the rules of the app file.
+    /// Validates the app by the same rules as an app file.
     ///
-    /// - Throws: ``AppFileErrors`` with all errors, each with its path in a file.
+    /// - Throws: ``AppFileErrors`` with all errors. Each has the path that the field would have in an app file, but no
+    ///   line or column.
     public func validate() throws(AppFileErrors) {
         _ = try validated()
     }

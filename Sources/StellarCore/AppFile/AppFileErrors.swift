@@ -1,15 +1,15 @@
-/// One error of an app: where it is, what is wrong, and the fix.
+/// A syntax or validation error in an app, with its location.
 public struct AppFileError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// The place in the document, e.g. `services[1].endpoints[0].port`; empty for the document as a whole.
+    /// The path of the invalid field, such as `services[1].endpoints[0].port`. It is empty if the error concerns the
+    /// whole document.
     public var path: String
-    /// What is wrong, and the fix: `70000 is not a port (1-65535)`.
+    /// A description of the problem, such as `invalid value 70000: expected a port (1-65535)`.
     public var message: String
-    /// The line in the file, from 1; nil if the app does not come from a file.
+    /// The 1-based line number, or `nil` if the error has no position in a file.
     public var line: Int?
-    /// The column in that line, from 1, in Unicode scalars; nil if the app does not come from a file.
+    /// The 1-based column, counted in Unicode scalars, or `nil` if the error has no position in a file.
     public var column: Int?
 
-    /// Creates an error.
     package init(path: String, message: String, line: Int? = nil, column: Int? = nil) {
         self.path = path
         self.message = message
@@ -17,8 +17,9 @@ public struct AppFileError: Error, Sendable, Hashable, CustomStringConvertible {
         self.column = column
     }
 
-    /// The path and the message: `services[1].endpoints[0].port: 70000 is not a port (1-65535)`. An error without path,
-    /// such as a syntax error, begins with `line 3, column 5: `.
+    /// The error in the form `PATH: MESSAGE`.
+    ///
+    /// An error without a path, such as a syntax error, starts with its position instead: `line 3, column 5: `.
     public var description: String {
         if !path.isEmpty { return "\(path): \(message)" }
         if let line, let column { return "line \(line), column \(column): \(message)" }
@@ -26,24 +27,25 @@ public struct AppFileError: Error, Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// All errors of an app. Never empty.
+/// All of the errors that were found in an app.
 public struct AppFileErrors: Error, Sendable, Hashable, CustomStringConvertible {
-    /// The errors in the order of the document.
+    /// The errors, in document order. This array is never empty.
+    ///
+    /// After 1000 errors, a final entry gives the number of errors that were left out.
     public var errors: [AppFileError]
 
-    /// Creates a list.
     package init(_ errors: [AppFileError]) {
         self.errors = errors
     }
 
-    /// Creates the list for a syntax error in the text `bytes`.
+    /// Wraps a syntax error, converting its offset in `bytes` to a line and column.
     package init(_ error: JSONSyntaxError, in bytes: [UInt8]) {
         var positions = TextPositions(in: bytes)
         let (line, column) = positions.position(of: error.offset)
         errors = [AppFileError(path: "", message: error.message, line: line, column: column)]
     }
 
-    /// The errors, one on each line.
+    /// The error descriptions, one per line.
     public var description: String {
         errors.map(\.description).joined(separator: "\n")
     }

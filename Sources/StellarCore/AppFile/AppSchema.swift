@@ -1,24 +1,63 @@
 /// The objects of the app file and their members. The decoder accepts exactly these names.
 ///
-/// The members of a service come from the field table, ``ServiceField/all``.
+/// The members of a service come from the field table, ``ServiceField/all``. The descriptions are Markdown. Editors
+/// show them, and `make reference` builds `Docs/Reference/AppFile.md` from them.
 enum AppSchema {
     static let name = JSONSchema.string(matching: "^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$")
     static let replicas = JSONSchema.integer(0...AppFile.maximumReplicas)
     static let restartCondition = JSONSchema.words(of: RestartPolicy.Condition.self)
-    private static let portNumber = JSONSchema.integer(1...65_535)
-    private static let userID = JSONSchema.integer(0...Int(UInt32.max) - 1)
-    private static let absolutePath = JSONSchema.string(matching: "^/")
+    static let portNumber = JSONSchema.integer(1...65_535)
+    static let userID = JSONSchema.integer(0...Int(UInt32.max) - 1)
+    static let absolutePath = JSONSchema.string(matching: "^/")
     private static let limit = JSONSchema.anyOf(.number, .words(["unlimited"]))
+
+    /// Formats a duration for a description, without trailing zero units: `1h` instead of `1h0m0s`.
+    static func text(_ duration: Duration) -> String {
+        var text = GoDuration.format(duration)
+        if text.hasSuffix("m0s") { text.removeLast(2) }
+        if text.hasSuffix("h0m") { text.removeLast(2) }
+        return "`\(text)`"
+    }
+
+    static func text(_ range: ClosedRange<Duration>) -> String {
+        "from \(text(range.lowerBound)) to \(text(range.upperBound))"
+    }
 
     static let app = JSONSchema.object(
         required: ["name", "services"],
         [
-            ("name", name.described("The name of the app: a DNS label.")),
-            ("labels", .strings.described("Labels of the app, as key=value.")),
-            ("services", .list(of: service).with("minItems", .number("1")).described("The services of the app.")),
-            ("secrets", .map(of: secretSource).described("The secrets that get their values in a deploy, by name.")),
-            ("$schema", .string.described("The location of this schema, for editors. Stellar ignores it.")),
+            (
+                "name",
+                name.described(
+                    "The app's name: up to \(Name.maximumLength) lowercase letters, digits and inner hyphens."
+                )
+            ),
+            (
+                "labels",
+                .strings.described(
+                    """
+                    The app's labels, as `key=value`. Containers do not inherit them. A label can have up to \
+                    \(Labels.maximumBytes) bytes, and its key cannot contain white space.
+                    """
+                )
+            ),
+            (
+                "services",
+                .list(of: service).with("minItems", .number("1")).described(
+                    "The app's services: 1 to \(AppFile.maximumServices), with unique names."
+                )
+            ),
+            ("secrets", .map(of: secretSource).described("The secrets whose values are set by a deploy, by name.")),
+            ("$schema", .string.described("The location of the JSON Schema, for editors. Stellar ignores it.")),
         ]
+    )
+    .described(
+        """
+        An app can have up to \(AppFile.maximumReplicas) replicas, and its file up to \(AppFile.maximumAppSize >> 20) \
+        MiB, not counting white space. A list in a service can have up to \(AppFile.maximumListLength) entries. A \
+        replica's ID, `APP.SERVICE.NUMBER`, is also its host name, so it can have up to \(ContainerID.maximumLength) \
+        characters.
+        """
     )
 
     static let service = JSONSchema.object(
@@ -26,201 +65,142 @@ enum AppSchema {
         ServiceField.all.map { ($0.name, $0.schema) }
     ).requiring(anyOf: "image", "build")
 
-    static let build = JSONSchema.object([
-        ("context", .string.described("The directory to build in, relative to the app file, or a Git URL.")),
-        ("dockerfile", .string.described("The path of the Dockerfile, relative to the context.")),
-        ("target", .string.described("The stage to build.")),
-        ("args", .strings.described("Build arguments, as KEY=value.")),
+    static let secretSource = JSONSchema.object([
+        ("generate", .boolean.described("If true, the first deploy generates a random value.")),
+        ("file", .string.described("The file that `sctl` reads the value from, relative to the app file.")),
+        ("environment", .string.described("The environment variable that `sctl` reads the value from.")),
     ])
+    .described(
+        "Each secret has exactly one of these fields."
+    )
+
+    static let build = JSONSchema.object([
+        (
+            "context",
+            .string.described("The directory to build in, relative to the app file, or a Git URL. Default: `.`.")
+        ),
+        ("dockerfile", .string.described("The Dockerfile, relative to the context. Default: `Dockerfile`.")),
+        ("target", .string.described("The stage to build. Default: the last stage.")),
+        ("args", .strings.described("Build arguments, as `KEY=value`.")),
+    ])
+    .described(
+        """
+        `sctl deploy` builds the image on your machine and pushes it to the cluster. `build: ./web` is short for \
+        `build: {context: ./web}`.
+        """
+    )
 
     static let process = JSONSchema.object([
-        ("uid", userID.described("The numeric user.")),
-        ("gid", userID.described("The numeric group.")),
-        ("user", .string.described("NAME, NAME:GROUP, UID or UID:GID, instead of uid and gid.")),
-        ("args", .strings.described("Replaces the image's entrypoint and command.")),
+        ("uid", userID.described("The user ID. Default: the image's user, or 0 if only `gid` is set.")),
+        ("gid", userID.described("The group ID. Default: the image's group, or 0 if only `uid` is set.")),
+        (
+            "user",
+            .string.described(
+                """
+                The user to run as: `NAME`, `NAME:GROUP`, `UID` or `UID:GID`. Names are looked up in the image. Use \
+                this instead of `uid` and `gid`.
+                """
+            )
+        ),
+        (
+            "args",
+            .strings.described(
+                "Replaces both the image's entrypoint and its command. Use this instead of `entrypoint` and `command`."
+            )
+        ),
         ("entrypoint", .strings.described("Replaces the image's entrypoint, and drops its command.")),
         ("command", .strings.described("Replaces the image's command.")),
-        ("env", .strings.described("Environment variables, as KEY=value.")),
-        ("workdir", .string.described("The working directory.")),
+        (
+            "env",
+            .strings.described(
+                """
+                Environment variables, as `KEY=value`. They add to or override those of the image. `secret://NAME` in \
+                a value is replaced with that secret.
+                """
+            )
+        ),
+        ("workdir", .string.described("The working directory, as an absolute path. Default: the image's.")),
     ])
-
-    static let mount = JSONSchema.object(
-        required: ["destination"],
-        [
-            ("type", .words(Mount.knownTypes).described("The file system type. The default is bind.")),
-            ("source", .string.described("The path on the node, for a bind mount.")),
-            ("destination", absolutePath.described("The path in the container.")),
-            ("options", .strings.described("Options of mount(8), such as ro.")),
-            ("create", .boolean.described("If true, a missing source directory is created.")),
-        ]
-    )
-
-    static let volume = JSONSchema.object(
-        required: ["name", "destination"],
-        [
-            ("name", name.described("The name of the volume: a DNS label.")),
-            ("destination", absolutePath.described("The path in the container.")),
-            ("read_only", .boolean.described("If true, the container cannot write to the volume.")),
-            ("subpath", .string.described("The directory in the volume to mount.")),
-            (
-                "scope",
-                .words(of: Volume.Scope.self).described(
-                    "Whether the app shares the volume, or each replica has its own."
-                )
-            ),
-        ]
-    )
-
-    static let file = JSONSchema.object(
-        required: ["destination"],
-        [
-            ("source", .string.described("The file or directory to upload, relative to the app file.")),
-            ("content", .string.described("The text of the file, instead of a source.")),
-            ("digest", .string.described("The hash of content that was uploaded earlier, instead of a source.")),
-            ("destination", absolutePath.described("The path in the container.")),
-            ("read_only", .boolean.described("If true, the container cannot change its copy.")),
-            ("mode", .string(matching: "^0*[0-7]{1,3}$").described("The permissions in octal, such as 0440.")),
-            ("uid", userID.described("The owner. The default is the user of the container's process.")),
-            ("gid", userID.described("The group. The default is the group of the container's process.")),
-        ]
-    )
-
-    static let standby = JSONSchema.object([
-        ("copies", .integer(1...StandbyPolicy.maximumCopies).described("How many other nodes keep a copy.")),
-        ("every", .duration.described("How often the copies are updated.")),
-    ])
-
-    static let endpoint = JSONSchema.object(
-        required: ["service", "port"],
-        [
-            ("service", name.described("The first label of the SRV name.")),
-            (
-                "protocol",
-                .anyOf(.words(of: Endpoint.Kind.self), .integer(1...3)).described("http with a host, else tcp.")
-            ),
-            ("host", .string.described("The host name that the proxy serves, for http.")),
-            ("port", portNumber.described("The port in the container.")),
-            ("config", http.described("Settings of the proxy, for http.")),
-        ]
-    )
-
-    static let shortEndpoint = JSONSchema.string(matching: "^[^:/]+(/[^:]*)?:[0-9]+/https?$")
-        .described("A web endpoint, such as shop.example.com:8080/https. The port is the one in the container.")
-
-    static let http = JSONSchema.object([
-        ("path", .string.described("The path prefix to serve, such as /api.")),
-        ("strip_path", .boolean.described("If true, the prefix is removed from requests.")),
-        ("tls", .anyOf(.boolean, .words(["internal"]), certificate).described("Whether to serve HTTPS.")),
-        ("policy", .words(of: Endpoint.HTTP.Policy.self).described("The load balancing policy.")),
-        ("upstream", .words(of: Endpoint.HTTP.Upstream.self).described("The protocol of the replicas.")),
-        ("insecure_skip_verify", .boolean.described("If true, a replica's certificate is not verified.")),
-        ("timeouts", .duration.described("How long to wait for a replica's response headers.")),
-        ("proxy_try_duration", .duration.described("How long to try replicas for one request.")),
-        ("proxy_fail_timeout", .duration.described("How long to avoid a replica that failed.")),
-        ("limits", .string.described("The largest request body, such as 10MB.")),
-        ("proxy_upstream_headers", .stringMap.described("Headers to set in requests.")),
-        ("headers", .stringMap.described("Headers to set in responses.")),
-        ("basic_auth", .stringMap.described("Users, with the bcrypt hashes of their passwords.")),
-        ("compress", .boolean.described("If true, responses are compressed.")),
-        ("caddy", .strings.described("Additional Caddyfile directives.")),
-    ])
-
-    static let certificate = JSONSchema.object(
-        required: ["certificate", "key"],
-        [
-            ("certificate", absolutePath.described("The certificate chain on the nodes, in PEM format.")),
-            ("key", absolutePath.described("The private key on the nodes.")),
-        ]
-    )
-
-    static let port = JSONSchema.object(
-        required: ["port"],
-        [
-            ("port", .string.described("[PLACE:]PORTS:CONTAINER-PORTS[/PROTOCOL]")),
-            ("mode", .words(of: PublishedPort.Mode.self).described("mesh: all nodes. host: nodes with a replica.")),
-        ]
-    )
-
-    static let placementPreference = JSONSchema.object([
-        ("node_ids", .strings.described("The ids of nodes that may run the service.")),
-        ("labels", .stringMap.described("The labels of nodes that may run the service.")),
-        ("replicas", replicas.described("The number of replicas, if the service does not set it.")),
-        ("spread", .anyOf(.string, .strings).described("Node label keys to spread the replicas over.")),
-        ("max_replicas_per_node", .integer(1...AppFile.maximumReplicas).described("The limit per node.")),
-    ])
-
-    static let restart = JSONSchema.object([
-        ("condition", restartCondition.described("Which exits cause a restart.")),
-        ("max_retries", .integer(0...Int(AppDecoder.maximumRetries)).described("The most restarts in a row.")),
-        ("delay", .duration.described("The wait before the first restart. It doubles each time.")),
-        ("max_delay", .duration.described("The longest wait.")),
-    ])
-
-    static let update = JSONSchema.object([
-        ("max_parallel", .integer(1...AppFile.maximumReplicas).described("How many replicas change at once.")),
-        ("order", .words(of: UpdatePolicy.Order.self).described("Whether the new replica starts first.")),
-        ("min_healthy_time", .duration.described("How long a new replica must run in a rollout.")),
-        ("progress_deadline", .duration.described("How long the update may go without progress.")),
-        ("on_failure", .words(of: UpdatePolicy.FailureAction.self).described("What to do if a replica fails.")),
-    ])
-
-    static let job = JSONSchema.object([
-        ("schedule", .string.described("When to run, in cron syntax: 0 3 * * *.")),
-        ("timezone", .string.described("The time zone of the schedule, such as Europe/Berlin. The default is UTC.")),
-        ("manual", .boolean.described("If true, the job runs only with sctl jobs run.")),
-        ("retries", .integer(0...JobPolicy.maximumRetries).described("How often to try a failed run again.")),
-        ("timeout", .duration.described("The time limit of each attempt. The default is 1h.")),
-    ])
-
-    static let step = JSONSchema.object(
-        required: ["command"],
-        [
-            ("command", .strings.described("Replaces the service's args or command.")),
-            ("user", .string.described("NAME, NAME:GROUP, UID or UID:GID.")),
-            ("workdir", .string.described("The working directory.")),
-            ("env", .strings.described("Additional environment variables, as KEY=value.")),
-            ("timeout", .duration.described("The time limit. The default is 1h.")),
-        ]
-    )
-
-    static let dependencyCondition = JSONSchema.words(of: DependencyCondition.self)
-    static let dependency = JSONSchema.object([("condition", dependencyCondition.described("What to wait for."))])
 
     static let resources = JSONSchema.object([
-        ("cpu", .anyOf(.number, .string).described("CPUs, such as 0.5 or 500m.")),
-        ("memory", .size.described("Memory including swap, such as 256MiB.")),
-        ("pids", .integer(1...Int(Resources.maximumPids)).described("Processes and threads.")),
-        ("oom_score_adj", .integer(-1000...1000).described("Higher scores are killed first when memory runs out.")),
-    ])
-
-    static let healthCheck = JSONSchema.object([
-        ("type", .words(["exec", "http", "tcp", "grpc", "none"]).described("By default, the other fields decide.")),
-        ("command", .strings.described("exec: the command to run in the container.")),
-        ("port", portNumber.described("tcp, http and grpc: the port in the container.")),
-        ("path", absolutePath.described("http: the path to request.")),
-        ("headers", .stringMap.described("http: additional request headers.")),
-        ("status", .anyOf(.integer(100...599), .string).described("http: healthy statuses, such as 200-299.")),
-        ("body", .string.described("http: text that the response must contain.")),
-        ("service", .string.described("grpc: the service to ask about.")),
-        ("interval", .duration.described("The time between checks.")),
-        ("timeout", .duration.described("The time limit of one check.")),
-        ("start_period", .duration.described("Extra time for a new replica to become healthy.")),
-        ("start_interval", .duration.described("The time between checks until the first success.")),
-        ("retries", .integer(1...1000).described("Failures in a row that make a replica unhealthy.")),
+        (
+            "cpu",
+            .anyOf(.number, .string).described(
+                """
+                The CPU limit in cores, such as `0.5` or `500m`, from \(Resources.minimumCPUMillis)m to \
+                \(Resources.maximumCPUMillis / 1000). Default: no limit.
+                """
+            )
+        ),
+        (
+            "memory",
+            .size.described(
+                """
+                The memory limit, including swap, in bytes or with a unit such as `256MB` or `256MiB`. At least \
+                \(Resources.minimumMemory >> 20) MiB. The memory is also reserved on the node. Default: no limit.
+                """
+            )
+        ),
+        (
+            "pids",
+            .integer(1...Int(Resources.maximumPids)).described(
+                "The maximum number of processes and threads. Default: 4096."
+            )
+        ),
+        (
+            "oom_score_adj",
+            .integer(-1000...1000).described(
+                """
+                When the node runs out of memory, the kernel kills containers with higher scores first. A negative \
+                score needs the `admin` role. Default: 0.
+                """
+            )
+        ),
     ])
 
     static let capabilities = JSONSchema.object([
-        ("add", .strings.described("Capabilities to add, such as NET_ADMIN.")),
-        ("drop", .strings.described("Capabilities to drop, or ALL.")),
+        (
+            "add",
+            .strings.described(
+                "Capabilities to add, such as `NET_ADMIN`. `ALL` adds all that the daemon has. Needs the `admin` role."
+            )
+        ),
+        ("drop", .strings.described("Capabilities to drop, or `ALL`. Applied before `add`.")),
     ])
+    .described(
+        """
+        Containers start with containerd's default capabilities, except `CAP_NET_RAW`. Names are those of \
+        capabilities(7), in any case, with or without `CAP_`.
+        """
+    )
 
     static let logging = JSONSchema.object([
-        ("max_size", .size.described("The size of one log file, such as 10MiB.")),
-        ("max_files", .integer(1...100).described("The number of log files.")),
+        (
+            "max_size",
+            .size.described(
+                "The size of one log file, from 64 KiB to 1 TiB. Default: `\(LogLimits().maxSize >> 20)MiB`."
+            )
+        ),
+        (
+            "max_files",
+            .integer(1...100).described("The number of log files to keep. Default: \(LogLimits().maxFiles).")
+        ),
     ])
+    .described(
+        "A change takes effect the next time a replica starts."
+    )
 
-    static let ulimits = JSONSchema.object(ProcessLimit.knownNames.map { ($0, .anyOf(limit, ulimit)) })
-    static let ulimit = JSONSchema.object([("soft", limit), ("hard", limit)])
+    static let ulimits = JSONSchema.object(ProcessLimit.knownNames.map { ($0, .anyOf(limit, ulimit)) }).described(
+        """
+        Each value is a number, `unlimited`, or an object with `soft` and `hard`. `nofile` cannot be unlimited; by \
+        default, its soft limit is 1024 and its hard limit 524288.
+        """
+    )
+
+    static let ulimit = JSONSchema.object([
+        ("soft", limit.described("The enforced limit, which the process may raise. Default: the same as `hard`.")),
+        ("hard", limit.described("The ceiling for the soft limit. Default: the same as `soft`.")),
+    ])
 }
 
 extension AppFile {

@@ -1,10 +1,10 @@
-/// Takes typed values out of a ``JSONNode`` and collects all errors, instead of stopping at the first.
+/// Reads typed values from a ``JSONNode``, collecting all errors instead of stopping at the first.
 ///
-/// It reports a wrong value once and then treats it as missing, so one mistake gives one error.
+/// An invalid value is reported once and then treated as missing, so that one mistake produces one error.
 package struct DocumentReader {
     private var found: [(offset: Int, error: AppFileError)] = []
 
-    /// The most errors in a list; the last entry is the number of the others.
+    /// The maximum number of errors to return. One more entry counts the rest.
     package static let maximumErrors = 1000
 
     /// Whether to check the ranges of durations and the lengths of lists. False for stored documents.
@@ -14,7 +14,7 @@ package struct DocumentReader {
         self.appliesLimits = appliesLimits
     }
 
-    /// Adds an error at a place.
+    /// Records an error at the given path and byte offset.
     package mutating func report(_ path: String, at offset: Int, _ message: String) {
         found.append((offset, AppFileError(path: path, message: message)))
     }
@@ -63,8 +63,8 @@ package struct DocumentReader {
         package func offset(_ name: String) -> Int { nodes[name]?.offset ?? offset }
     }
 
-    /// Decodes the members of an object. Names match in any case. It reports an unknown name with the hint for that
-    /// name, or else with the nearest known name.
+    /// Decodes an object's members, matching names case-insensitively. An unknown name is reported with its entry in
+    /// `hints`, or else with the closest known name.
     package mutating func object(
         _ node: JSONNode,
         _ path: String,
@@ -83,7 +83,7 @@ package struct DocumentReader {
                 let hint =
                     hints[lower] ?? Suggestion.nearest(to: lower, in: known).map { "did you mean \(quoted($0))?" }
                 let shown = fields.path(Self.shown(member.name))
-                let rule = "is not a field of \(what)"
+                let rule = "unknown field in \(what)"
                 report(
                     shown,
                     at: member.offset,
@@ -100,7 +100,7 @@ package struct DocumentReader {
         return fields
     }
 
-    /// A member name as part of a path, in quotes if it has unusual characters.
+    /// Formats a member name for a path, quoting it if it has unusual characters.
     private static func shown(_ name: String) -> String {
         let plain =
             !name.isEmpty && name.utf8.count <= 80
@@ -133,7 +133,7 @@ package struct DocumentReader {
             }
             return nil
         }
-        // A NUL would cut off the value in the kernel and in other programs.
+        // A NUL would truncate the value when it is passed as a C string.
         guard !text.utf8.contains(0) else {
             report(path, at: node.offset, "\(quoted(text)) contains a NUL character")
             return nil
@@ -157,7 +157,7 @@ package struct DocumentReader {
 
     /// A whole number within a range.
     ///
-    /// - Parameter what: the kind of number, for the error: `70000 is not a port (1-65535)`.
+    /// - Parameter what: the kind of number, for the error: `a port`.
     package mutating func integer(
         _ node: JSONNode,
         _ path: String,
@@ -172,7 +172,8 @@ package struct DocumentReader {
         }
         guard let value = ExactDecimal(text)?.integer(), range.contains(value) else {
             let shown = text.utf8.count <= 40 ? text : text.prefix(40) + "…"
-            report(path, at: node.offset, "\(shown) is not \(what) (\(range.lowerBound)-\(range.upperBound))")
+            let message = "invalid value \(shown): expected \(what) (\(range.lowerBound)-\(range.upperBound))"
+            report(path, at: node.offset, message)
             return nil
         }
         return value
@@ -191,7 +192,7 @@ package struct DocumentReader {
         integer(node, path, "a port", in: 1...65_535).map { UInt16($0) }
     }
 
-    /// A duration in the form of Go, within a range.
+    /// Reads a duration in Go's syntax, and checks its range.
     package mutating func duration(
         _ fields: Fields,
         _ name: String,
@@ -205,7 +206,7 @@ package struct DocumentReader {
         }
         guard let value = GoDuration.parse(text) else {
             let fix = GoDuration.parse(text + "s").map { "; did you mean \(quoted(GoDuration.format($0)))?" } ?? ""
-            report(fields.path(name), at: node.offset, "\(quoted(text)) is not \(example)\(fix)")
+            report(fields.path(name), at: node.offset, "invalid value \(quoted(text)): expected \(example)\(fix)")
             return nil
         }
         guard range.contains(value) || !appliesLimits && value > .zero else {
@@ -216,7 +217,7 @@ package struct DocumentReader {
         return value
     }
 
-    /// The elements of a list, each with its path; none if it is missing.
+    /// Returns the elements of a list with their paths, or an empty array if the list is missing.
     ///
     /// - Parameter what: the kind of elements, for an error: `services`.
     package mutating func list(_ fields: Fields, _ name: String, of what: String) -> [Place] {
@@ -234,7 +235,7 @@ package struct DocumentReader {
         return elements.enumerated().map { Place(node: $1, path: "\(fields.path(name))[\($0)]") }
     }
 
-    /// A list of strings, each with its place. It reports elements of other types and leaves them out.
+    /// Reads a list of strings. Elements of other types are reported and skipped.
     package mutating func strings(
         _ fields: Fields,
         _ name: String,
@@ -247,7 +248,7 @@ package struct DocumentReader {
         return result
     }
 
-    /// An object of strings with any member names, each with its place.
+    /// Reads an object with arbitrary keys and string values.
     package mutating func stringMap(_ fields: Fields, _ name: String) -> [(key: String, value: String, place: Place)] {
         guard let node = fields.node(name) else { return [] }
         guard case .object(let members) = node.value else {
@@ -270,10 +271,10 @@ package struct DocumentReader {
     }
 }
 
-/// Finds a known name for a misspelled one.
+/// Suggests corrections for misspelled names.
 package enum Suggestion {
-    /// The known name with the fewest edits, if those are few for its length; else the only known name that has the
-    /// given one as a word: `max_retries` for `retries`.
+    /// Returns the known name with the smallest edit distance, if it is close enough. Otherwise, returns the only known
+    /// name that contains `name` as a word, such as `max_retries` for `retries`.
     package static func nearest(to name: String, in known: [String]) -> String? {
         guard name.utf8.count <= 40 else { return nil }  // longer than any misspelled field name
         let best = known.map { (name: $0, distance: distance(Array(name.utf8), Array($0.lowercased().utf8))) }
@@ -283,7 +284,7 @@ package enum Suggestion {
         return containing.count == 1 ? containing[0] : nil
     }
 
-    /// The number of inserted, deleted and replaced bytes (Levenshtein).
+    /// Returns the Levenshtein distance between two byte strings.
     private static func distance(_ a: [UInt8], _ b: [UInt8]) -> Int {
         var previous = Array(0...b.count)
         for (i, x) in a.enumerated() {

@@ -58,7 +58,7 @@ extension FieldFormat<[String]> {
             decode: { decoder, source in
                 decoder.limitedStrings(source.fields, source.name).compactMap { text, place in
                     if isValid(text) { return text }
-                    decoder.reader.report(place.path, at: place.node.offset, "\(quoted(text)) is not a valid \(what)")
+                    decoder.reader.report(place.path, at: place.node.offset, "invalid \(what) \(quoted(text))")
                     return nil
                 }
             },

@@ -31,9 +31,9 @@ extension Endpoint {
         let settings = endpoints.compactMap(\.http)
         var found: [String] = []
         // Directives can read the keys of all certificates, and reach any address from the node.
-        if settings.contains(where: { !$0.directives.isEmpty }) { found.append("directives of the proxy") }
+        if settings.contains(where: { !$0.directives.isEmpty }) { found.append("custom Caddy directives") }
         if settings.contains(where: \.readsHost) {
-            found.append("files or variables of the node in settings of the proxy")
+            found.append("proxy settings that read the node's files or environment variables")
         }
         return found
     }

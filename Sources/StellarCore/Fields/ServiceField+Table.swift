@@ -7,7 +7,7 @@ extension ServiceField {
         ServiceField(
             "name",
             \.name,
-            summary: "The name of the service: a DNS label.",
+            summary: "The service's name: a DNS label.",
             format: .required(AppSchema.name) { $0.requiredName($1.fields, $1.name, of: "the service") },
             change: .recreatesContainer,
             role: .deploy,
@@ -16,7 +16,8 @@ extension ServiceField {
         ServiceField(
             "image",
             \.image,
-            summary: "The image reference, such as redis:alpine.",
+            summary: "The image, such as `redis:alpine` or `redis@sha256:…`. Required without `build`. An image that "
+                + "was pushed to the cluster takes precedence over the registry's.",
             format: .required(.string) { $0.image($1.fields, of: $1.service.name) },
             change: .recreatesContainer,
             role: .deploy,
@@ -25,7 +26,9 @@ extension ServiceField {
         ServiceField(
             "pull_policy",
             \.pullPolicy,
-            summary: "When to ask the registry which image the tag names.",
+            summary: "By default, each deploy looks up the tag, and uses a node's image if the registry does not "
+                + "respond. `always` fails instead. `missing` looks it up only if the app is new and the node "
+                + "lacks the image. With `never`, the nodes must have the image.",
             format: .optional(.choice("a pull policy")),
             change: .keepsContainer,
             role: .deploy,
@@ -34,7 +37,8 @@ extension ServiceField {
         ServiceField(
             "runtime",
             \.runtime,
-            summary: "The containerd runtime.",
+            summary: "The containerd runtime. A path needs the `admin` role, and must be in the daemon's "
+                + "`AllowedRuntimes`.",
             format: .text { $0.runtime($1.fields) },
             change: .recreatesContainer,
             role: .adminIf { runtime, _ in runtime.hasSlash ? ["runtime \(runtime)"] : [] },
@@ -52,7 +56,7 @@ extension ServiceField {
         ServiceField(
             "node",
             \.node,
-            summary: "The id of the node that must run every replica.",
+            summary: "The name of the node that must run every replica.",
             format: .optional(.text { $0.nodeID($1.fields) }),
             change: .keepsContainer,
             role: .deploy,
@@ -61,7 +65,7 @@ extension ServiceField {
         ServiceField(
             "process",
             \.process,
-            summary: "The program, its user and its environment.",
+            summary: "The command, user and environment. Default: the image's.",
             format: FieldFormat(
                 schema: AppSchema.process,
                 decode: { $0.process($1.fields) },
@@ -74,7 +78,7 @@ extension ServiceField {
         ServiceField(
             "labels",
             \.labels,
-            summary: "Labels of each container, as key=value.",
+            summary: "Container labels, as `key=value`. The prefixes `stellar.io/` and `containerd.io/` are reserved.",
             format: FieldFormat(
                 schema: .strings,
                 decode: { $0.labels($1.fields, $1.name, reserved: true) },
@@ -87,9 +91,9 @@ extension ServiceField {
         ServiceField(
             "network",
             \.networkMode,
-            summary: "If false, the containers have only a loopback interface. With host, they use the node's network.",
+            summary: "The containers' network. Default: `true`, the cluster's network.",
             format: FieldFormat(
-                schema: .anyOf(.boolean, .words(["host"])),
+                schema: AppSchema.network,
                 decode: { $0.networkMode($1.fields) },
                 encode: { $0 == .host ? .string("host") : .bool($0 == .cluster) }
             ),
@@ -113,7 +117,7 @@ extension ServiceField {
         ServiceField(
             "volumes",
             \.volumes,
-            summary: "Directories that outlive containers. Services that use the same name share a volume.",
+            summary: "Directories whose data outlives containers.",
             format: FieldFormat(
                 schema: .list(of: .anyOf(.string, AppSchema.volume)),
                 decode: { $0.volumes($1.fields, beside: $1.service.mounts) },
@@ -126,7 +130,7 @@ extension ServiceField {
         ServiceField(
             "standby",
             \.standby,
-            summary: "Keeps copies of the service's volumes on other nodes.",
+            summary: "Keeps standby copies of the service's volumes on other nodes.",
             format: .optional(
                 FieldFormat(
                     schema: AppSchema.standby,
@@ -154,7 +158,7 @@ extension ServiceField {
         ServiceField(
             "ports",
             \.ports,
-            summary: "Ports to publish on the nodes, such as 8080:80. A container port alone is short for an endpoint.",
+            summary: "Ports to publish on the nodes, such as `8080:80`.",
             format: FieldFormat(
                 schema: .list(of: .anyOf(.string, AppSchema.port)),
                 decode: { $0.ports($1.fields) },
@@ -167,7 +171,8 @@ extension ServiceField {
         ServiceField(
             "mode",
             \.isGlobal,
-            summary: "A global service has one replica on each node.",
+            summary: "A `global` service has one replica on each eligible node, including nodes that join later. It "
+                + "cannot set `replicas`.",
             format: .either("a mode", false: "replicated", true: "global"),
             change: .keepsContainer,
             role: .deploy,
@@ -176,7 +181,7 @@ extension ServiceField {
         ServiceField(
             "replicas",
             \.replicas,
-            summary: "The number of containers.",
+            summary: "The number of replicas. Default: 1, or the number set with `sctl scale`.",
             format: FieldFormat(
                 schema: AppSchema.replicas,
                 decode: { $0.replicas(ofService: $1.service, $1.fields) },
@@ -204,7 +209,7 @@ extension ServiceField {
         ServiceField(
             "lost_after",
             \.lostAfter,
-            summary: "How long a node is gone before its replicas start on other nodes. 0s is never.",
+            summary: "How long a node can be down before its replicas are rescheduled, up to `24h`. `0s` means never.",
             format: .duration(upTo: .seconds(86_400)),
             change: .keepsContainer,
             role: .deploy,
@@ -213,8 +218,8 @@ extension ServiceField {
         ServiceField(
             "on_return",
             \.onReturn,
-            summary: "Which replica stays when a lost node returns.",
-            format: .choice("a policy"),
+            summary: "Whether to keep the original replica or its replacement when a lost node returns.",
+            format: .choice("a return policy"),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -223,7 +228,7 @@ extension ServiceField {
         ServiceField(
             "api",
             \.api,
-            summary: "The role with which the containers may use the API.",
+            summary: "Lets the containers use the API with this role, at `/run/stellar/stellar.sock`.",
             format: .optional(.choice("a role")),
             change: .recreatesContainer,
             role: .admin,
@@ -232,7 +237,7 @@ extension ServiceField {
         ServiceField(
             "isolated",
             \.isIsolated,
-            summary: "If true, other apps reach only the service's endpoints and ports.",
+            summary: "If true, other apps can reach only the service's endpoints and published ports.",
             format: .flag,
             change: .recreatesContainer,
             role: .deploy,
@@ -241,8 +246,8 @@ extension ServiceField {
         ServiceField(
             "userns",
             \.userNamespace,
-            summary: "With auto, root in the containers is an unprivileged user on the node.",
-            format: .choice("a user namespace"),
+            summary: "With `auto`, root in the containers is an unprivileged user on the node.",
+            format: .choice("a user namespace mode"),
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
@@ -250,8 +255,8 @@ extension ServiceField {
         ServiceField(
             "availability",
             \.runsOnce,
-            summary: "With once, a replica runs on at most one node, even during a network partition.",
-            format: .either("an availability", false: "always", true: "once"),
+            summary: "With `once`, a replica runs on at most one node, even during a network partition.",
+            format: .either("an availability mode", false: "always", true: "once"),
             change: .keepsContainer,
             role: .deploy,
             visibility: .visible
@@ -259,7 +264,7 @@ extension ServiceField {
         ServiceField(
             "restart",
             \.restart,
-            summary: "When to restart a container whose process exits.",
+            summary: "When to restart a replica whose process exits.",
             format: FieldFormat(
                 schema: .anyOf(.boolean, AppSchema.restartCondition, AppSchema.restart),
                 decode: { $0.restart($1.fields) },
@@ -299,7 +304,7 @@ extension ServiceField {
         ServiceField(
             "health_check",
             \.healthCheck,
-            summary: "The check that decides whether a replica gets requests.",
+            summary: "The check that decides whether a replica gets traffic.",
             format: .optional(
                 FieldFormat(
                     schema: AppSchema.healthCheck,
@@ -336,7 +341,8 @@ extension ServiceField {
         ServiceField(
             "privileged",
             \.privileged,
-            summary: "If true, the containers are as powerful as root on the node.",
+            summary: "If true, the containers get all capabilities and devices, and no seccomp filter. This is "
+                + "equivalent to root on the node.",
             format: .flag,
             change: .recreatesContainer,
             role: .admin,
@@ -345,7 +351,9 @@ extension ServiceField {
         ServiceField(
             "drain_timeout",
             \.drainTimeout,
-            summary: "How long the proxy's requests may take to finish before the stop signal.",
+            summary: "How long proxied requests and WebSockets may take to finish before the stop signal, up to "
+                + "\(AppSchema.text(Service.maximumDrainTimeout)). Stellar cannot track connections by DNS name or "
+                + "published port, so those get 250 ms and then `stop_grace_period`.",
             format: .duration(upTo: Service.maximumDrainTimeout),
             change: .keepsContainer,
             role: .deploy,
@@ -354,7 +362,8 @@ extension ServiceField {
         ServiceField(
             "stop_grace_period",
             \.stopGracePeriod,
-            summary: "The time from the stop signal to SIGKILL.",
+            summary: "The time from the stop signal to SIGKILL, up to "
+                + "\(AppSchema.text(AppDecoder.maximumStopGracePeriod)).",
             format: .duration(upTo: AppDecoder.maximumStopGracePeriod),
             change: .keepsContainer,
             role: .deploy,
@@ -363,7 +372,7 @@ extension ServiceField {
         ServiceField(
             "stop_signal",
             \.stopSignal,
-            summary: "The signal that asks the process to exit, such as SIGQUIT.",
+            summary: "The name or number of the signal that stops the process. Default: the image's, or `SIGTERM`.",
             format: .optional(.text { $0.stopSignal($1.fields) }),
             change: .recreatesContainer,
             role: .deploy,
@@ -372,7 +381,7 @@ extension ServiceField {
         ServiceField(
             "hostname",
             \.hostname,
-            summary: "The host name. The default is the container's id.",
+            summary: "The host name, up to 64 characters. Default: the replica's ID.",
             format: .optional(.text { $0.hostname($1.fields) }),
             change: .recreatesContainer,
             role: .deploy,
@@ -381,7 +390,8 @@ extension ServiceField {
         ServiceField(
             "extra_hosts",
             \.extraHosts,
-            summary: "Additional entries of /etc/hosts, as NAME=ADDRESS or NAME=host-gateway.",
+            summary: "Additional `/etc/hosts` entries, as `NAME=ADDRESS`. The address `host-gateway` is the node that "
+                + "runs the replica.",
             format: FieldFormat(
                 schema: .strings,
                 decode: { $0.extraHosts($1.fields) },
@@ -394,7 +404,7 @@ extension ServiceField {
         ServiceField(
             "ulimits",
             \.ulimits,
-            summary: "Limits of the process; see getrlimit(2).",
+            summary: "The process's resource limits; see getrlimit(2).",
             format: FieldFormat(
                 schema: AppSchema.ulimits,
                 decode: { $0.ulimits($1.fields) },
@@ -407,7 +417,8 @@ extension ServiceField {
         ServiceField(
             "sysctls",
             \.sysctls,
-            summary: "Kernel parameters of the container.",
+            summary: "Kernel parameters: `net.*`, `kernel.shm*`, `kernel.msg*`, `kernel.sem` and `fs.mqueue.*`. "
+                + "`proxy_arp`, `proxy_ndp` and `nonlocal_bind` settings need the `admin` role.",
             format: FieldFormat(schema: .stringMap, decode: { $0.sysctls($1.fields) }, encode: { .map($0) }),
             change: .recreatesContainer,
             role: .adminIf { sysctls, _ in Service.privileges(ofSysctls: sysctls) },
@@ -416,7 +427,7 @@ extension ServiceField {
         ServiceField(
             "shm_size",
             \.sharedMemory,
-            summary: "The size of /dev/shm.",
+            summary: "The size of `/dev/shm`, in bytes or with a unit. Default: `64MiB`.",
             format: .optional(
                 FieldFormat(schema: .size, decode: { $0.bytes($1.fields, $1.name) }, encode: { .number("\($0)") })
             ),
@@ -427,7 +438,7 @@ extension ServiceField {
         ServiceField(
             "logging",
             \.logging,
-            summary: "How much of a container's output is kept.",
+            summary: "How much of a replica's output is kept.",
             format: FieldFormat(
                 schema: AppSchema.logging,
                 decode: { $0.logging($1.fields) },
@@ -440,7 +451,7 @@ extension ServiceField {
         ServiceField(
             "init",
             \.hasInit,
-            summary: "If true, an init process forwards signals and reaps orphans.",
+            summary: "If true, an init process forwards signals and reaps orphans. The node needs `tini`.",
             format: .flag,
             change: .recreatesContainer,
             role: .deploy,
@@ -449,7 +460,8 @@ extension ServiceField {
         ServiceField(
             "devices",
             \.devices,
-            summary: "Devices of the node, such as /dev/ttyUSB0.",
+            summary: "Host devices, as `PATH[:DESTINATION[:ACCESS]]`, such as `/dev/ttyUSB0` or "
+                + "`/dev/sdb:/dev/disk:r`. The access is any of `r`, `w` and `m`.",
             format: FieldFormat(
                 schema: .strings,
                 decode: { $0.devices($1.fields) },
@@ -475,7 +487,7 @@ extension ServiceField {
         ServiceField(
             "pre_start",
             \.preStart,
-            summary: "Commands that must succeed before a new revision starts, such as a migration.",
+            summary: "Commands that must succeed before a new version starts, such as a migration.",
             format: FieldFormat(
                 schema: .list(of: AppSchema.step),
                 decode: { $0.preStart($1.fields) },
@@ -503,8 +515,7 @@ extension ServiceField {
         ServiceField(
             "files",
             \.files,
-            summary:
-                "Files and small directories that are deployed with the app, such as ./nginx.conf:/etc/nginx/nginx.conf.",
+            summary: "Files and small directories that are deployed with the app.",
             format: FieldFormat(
                 schema: .list(of: .anyOf(.string, AppSchema.file)),
                 decode: { $0.files($1.fields, of: $1.service) },
@@ -518,7 +529,8 @@ extension ServiceField {
         ServiceField(
             "tty",
             \.hasTerminal,
-            summary: "If true, the process gets a terminal.",
+            summary: "If true, the process gets a terminal and `TERM=xterm`. Its standard error is then logged as "
+                + "standard output.",
             format: .flag,
             change: .recreatesContainer,
             role: .deploy,
@@ -527,7 +539,7 @@ extension ServiceField {
         ServiceField(
             "stdin_open",
             \.keepsInputOpen,
-            summary: "If true, the process's standard input stays open.",
+            summary: "If true, standard input stays open. Unlike in Docker, the process also gets a terminal.",
             format: .flag,
             change: .recreatesContainer,
             role: .deploy,
@@ -536,7 +548,8 @@ extension ServiceField {
         ServiceField(
             "dns",
             \.dnsServers,
-            summary: "The DNS servers for names outside the cluster.",
+            summary: "The IP addresses of DNS servers for names outside the cluster. The first three are tried in "
+                + "order. `127.0.0.1` is the container itself. Default: the node's servers.",
             format: .list(of: "IP address", isValid: AppDecoder.isAddress),
             change: .recreatesContainer,
             role: .deploy,
@@ -545,7 +558,7 @@ extension ServiceField {
         ServiceField(
             "dns_search",
             \.dnsSearchDomains,
-            summary: "The DNS search domains.",
+            summary: "The DNS search domains, or `.` for none. Default: the node's.",
             format: .list(of: "domain name") {
                 $0 == "." || Name.isAlias($0.hasSuffix(".") ? String($0.dropLast()) : $0)
             },
@@ -556,7 +569,7 @@ extension ServiceField {
         ServiceField(
             "group_add",
             \.additionalGroups,
-            summary: "Additional groups of the process: numbers, or names from the image's /etc/group.",
+            summary: "Additional groups of the process: numbers in quotes, or names from the image's `/etc/group`.",
             format: .list(of: "group name or number") { $0.utf8.count <= 255 && Name.isWord($0, marks: "_-.") },
             change: .recreatesContainer,
             role: .deploy,
@@ -565,7 +578,8 @@ extension ServiceField {
         ServiceField(
             "no_new_privileges",
             \.noNewPrivileges,
-            summary: "If true, setuid programs such as sudo cannot gain privileges.",
+            summary: "If true, setuid binaries such as `sudo` and binaries with file capabilities cannot gain "
+                + "privileges.",
             format: .flag,
             change: .recreatesContainer,
             role: .deploy,
@@ -574,8 +588,9 @@ extension ServiceField {
         ServiceField(
             "aliases",
             \.aliases,
-            summary: "Additional DNS names of the service, for containers of the same app.",
-            format: .list(of: "DNS name (letters, digits, _, - and .)", isValid: Name.isAlias),
+            summary: "Additional DNS names of the service, for containers of the same app. They can contain letters, "
+                + "digits, `_`, `-` and `.`, are case-insensitive, and must be unique in the app.",
+            format: .list(of: "DNS name", isValid: Name.isAlias),
             change: .recreatesContainer,
             role: .deploy,
             visibility: .visible
@@ -583,7 +598,7 @@ extension ServiceField {
         ServiceField(
             "secrets",
             \.secrets,
-            summary: "The secrets that the containers get as files, by default in /run/secrets.",
+            summary: "The secrets that the containers get as files, by default in `/run/secrets`.",
             format: FieldFormat(
                 schema: .list(of: .anyOf(.string, AppSchema.secretFile)),
                 decode: { $0.secretFiles($1.fields, of: $1.service) },
@@ -605,7 +620,7 @@ extension ServiceField {
         ServiceField(
             "build",
             \.build,
-            summary: "How sctl deploy builds the image: a directory, or an object.",
+            summary: "How `sctl deploy` builds the image.",
             format: .optional(
                 FieldFormat(
                     schema: .anyOf(.string, AppSchema.build),

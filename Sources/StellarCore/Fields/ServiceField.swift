@@ -4,7 +4,7 @@
 /// privilege check, redaction, the diff between revisions and the JSON Schema all read that table. No property of a row
 /// has a default value, so the author of a new field has to decide each.
 struct ServiceField: Sendable {
-    /// What happens to a running container when the field changes.
+    /// The effect of changing the field on a running container.
     enum Change: Sendable {
         case recreatesContainer
         case keepsContainer
@@ -18,6 +18,15 @@ struct ServiceField: Sendable {
         case admin
         /// Some values need the admin role. The function describes each privileged setting in a value.
         case adminIf(@Sendable (Value, _ allowedMounts: [String]) -> [String])
+
+        /// The role as the reference documentation shows it.
+        var name: String {
+            switch self {
+            case .deploy: "deploy"
+            case .admin: "admin"
+            case .adminIf: "varies"
+            }
+        }
     }
 
     /// How much of the field is shown to the view role, and to logins that are limited to other apps.
@@ -63,7 +72,13 @@ struct ServiceField: Sendable {
         self.name = name
         self.keyPath = keyPath
         self.change = change
-        schema = format.schema.described(summary)
+        var description = summary
+        if !format.isRequired, case .string(let word) = format.encode(defaultValue) {
+            description += " Default: `\(word)`."
+        }
+        schema = format.schema.described(description)
+            .with("x-recreates-replicas", .bool(change == .recreatesContainer))
+            .with("x-role", .string(role.name))
         decode = { decoder, fields, service in
             let source = Source(name: name, fields: fields, service: service)
             if let value = format.decode(&decoder, source) { service[keyPath: keyPath] = value }

@@ -1,4 +1,4 @@
-// Values that are coded as one string, their text.
+// Support for values that are encoded as a single string.
 
 extension Decoder {
     /// Decodes a value from one string.

@@ -1,17 +1,17 @@
-/// An exact decimal number of JSON's grammar: `0.1` is a tenth, and not the nearest double.
+/// A decimal number in JSON syntax, stored exactly instead of being rounded to a `Double`.
 ///
-/// It refuses numbers that are larger or finer than any field of an app file, so `1e999999999` costs nothing.
+/// The exponent is limited, so that input such as `1e999999999` is rejected cheaply.
 package struct ExactDecimal: Sendable, Hashable {
-    /// The number is `significand` × 10^-`scale`, negated where `negative`.
+    /// The value is `significand` × 10^-`scale`, negated if `negative` is true.
     let significand: UInt64
     let scale: Int
     /// Whether the text began with `-`.
     package let negative: Bool
 
-    /// The largest exponent: no field of an app file needs a larger one.
+    /// The maximum magnitude of the exponent. No app file field needs more.
     private static let maximumExponent = 40
 
-    /// Reads `-12.50`, `3e8`; nil for other text and for more than 19 significant digits.
+    /// Parses a number such as `-12.50` or `3e8`. Returns `nil` if it is malformed or its digits overflow 64 bits.
     package init?(_ text: String) {
         var rest = Array(text.utf8)[...]
         negative = rest.first == UInt8(ascii: "-")
@@ -55,7 +55,7 @@ package struct ExactDecimal: Sendable, Hashable {
         self.scale = value == 0 ? 0 : scale
     }
 
-    /// The number times the factor; nil unless that is a whole number from 0 to 2^63 - 1.
+    /// Returns the number multiplied by `factor`, or `nil` if the result is not an integer from 0 to 2^63 - 1.
     package func integer(times factor: UInt64 = 1) -> UInt64? {
         guard !negative || significand == 0 else { return nil }
         var value = UInt128(significand) * UInt128(factor)
@@ -72,7 +72,7 @@ package struct ExactDecimal: Sendable, Hashable {
         return value <= UInt128(Int64.max) ? UInt64(value) : nil
     }
 
-    /// Whether it is a whole number (of any sign).
+    /// Whether the number is an integer.
     package var isWhole: Bool {
         var value = significand
         for _ in 0..<max(0, scale) {

@@ -1,9 +1,9 @@
-/// The text of an error about a replica that does not run.
+/// The format of error messages about failed replicas.
 package enum FailureText {
-    /// What is before the last lines that its process printed.
+    /// The separator between the message and the last lines of the process's output.
     package static let output = "; its last output:\n"
 
-    /// The text without those lines, for those who have seen them already.
+    /// Returns the message without the process's output, for callers that have already shown it.
     package static func withoutOutput(_ text: String) -> String {
         text.firstRange(of: output).map { String(text[..<$0.lowerBound]) } ?? text
     }

@@ -20,13 +20,13 @@ package enum FileTree: Sendable, Hashable {
         }
     }
 
-    /// The most bytes of an encoded tree. It has to fit into one value of the replicated store.
+    /// The maximum size of an encoded tree, in bytes. It must fit in one value of the replicated store.
     package static let maximumSize = 1_000_000
-    /// The most bytes of all trees of one app. Every node keeps them in memory.
+    /// The maximum total size of an app's trees, in bytes. Every node keeps them in memory.
     package static let maximumSizePerApp = 4_000_000
-    /// The most files and directories in a tree, not counting its root.
+    /// The maximum number of files and directories in a tree, excluding the root.
     package static let maximumEntries = 1000
-    /// The most levels below the root.
+    /// The maximum number of levels below the root.
     package static let maximumDepth = 32
 
     package var encoded: [UInt8] {

@@ -1,13 +1,15 @@
-/// Durations as text in the form of Go's time package: `1m30s`, `250ms`, `1.5h`.
+/// Parses and formats durations in Go's syntax, such as `1m30s`, `250ms` or `1.5h`.
 ///
-/// App files, configuration and tables use it. Syntax: time.ParseDuration and Duration.String in Go's documentation.
+/// App files, the configuration and CLI tables use this syntax. See `time.ParseDuration` and `Duration.String` in Go.
 package enum GoDuration {
-    /// The most bytes of a text: every duration has a far shorter one.
+    /// The maximum length of the input, in bytes.
     package static let maximumTextLength = 64
 
-    /// Reads a duration: an optional sign, then numbers with a unit each (`ns`, `us` or `µs`, `ms`, `s`, `m`, `h`),
-    /// each with an optional fraction, or just `0`. Cuts digits below a nanosecond. nil for any other text, and for
-    /// durations beyond Go's 64 bits of nanoseconds (292 years).
+    /// Parses a duration: `0`, or an optional sign followed by decimal numbers that each have a unit.
+    ///
+    /// The units are `ns`, `us` or `µs`, `ms`, `s`, `m` and `h`. Fractions of a nanosecond are truncated.
+    ///
+    /// - Returns: `nil` if the input is malformed or overflows 64 bits of nanoseconds (about 292 years).
     package static func parse(_ text: String) -> Duration? {
         guard text.utf8.count <= maximumTextLength else { return nil }
         var rest = Array(text.utf8)[...]
@@ -27,8 +29,8 @@ package enum GoDuration {
         return .nanoseconds(nanoseconds)
     }
 
-    /// Takes one number with its unit, in nanoseconds. Nothing overflows: a whole part beyond 64 bits is refused, and
-    /// 64 bits times the nanoseconds of an hour fit 128 bits.
+    /// Consumes one number and its unit, and returns nanoseconds. This cannot overflow, because the integer part is
+    /// limited to 64 bits.
     private static func component(_ rest: inout ArraySlice<UInt8>) -> Int128? {
         let whole = takeDigits(&rest)
         var fraction: ArraySlice<UInt8> = []
@@ -76,8 +78,7 @@ package enum GoDuration {
         }
     }
 
-    /// The duration as Go writes it: `1m30s`, `250ms`, `1.234567ms`, `72h0m0.5s`, `0s`. A duration beyond Go's range is
-    /// written as Go's longest.
+    /// Formats a duration as Go does, such as `1m30s`, `250ms` or `0s`. Values outside Go's range are clamped.
     package static func format(_ duration: Duration) -> String {
         let nanoseconds = nanoseconds(of: duration)
         let sign = nanoseconds < 0 ? "-" : ""

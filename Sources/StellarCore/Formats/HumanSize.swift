@@ -1,10 +1,11 @@
-/// Sizes in bytes as people read and write them: `952 MB`, `256MiB`.
+/// Parses and formats human-readable byte counts, such as `952 MB` or `256MiB`.
 package enum HumanSize {
     private static let units = ["B", "kB", "MB", "GB", "TB", "PB", "EB"]
 
-    /// The size in base 1000, as in the MEMORY column: `952 MB`, `1.0 GB`. It has one decimal below 10, else none, and
-    /// none below 10 bytes: `9 B`. As in the original, the unit is chosen before rounding, so just below a unit it is
-    /// `1000 MB`.
+    /// Formats a size in decimal units, such as `9 B`, `952 MB` or `1.0 GB`.
+    ///
+    /// Values below 10 have one decimal place, except in bytes. As in the original Stellar, the unit is chosen before
+    /// rounding, so a size just under 1 GB is `1000 MB`.
     package static func format(_ bytes: UInt64) -> String {
         guard bytes >= 10 else { return "\(bytes) B" }
         var unit = 0
@@ -21,20 +22,22 @@ package enum HumanSize {
         return "\(whole) \(units[unit])"
     }
 
-    /// A text that is not a size.
+    /// An error in the syntax of a size.
     package struct ParseError: Error, Sendable, Hashable, CustomStringConvertible {
-        /// The message: the text, what is wrong with it, and an example or the fix.
+        /// A message that quotes the input and explains how to fix it.
         package let description: String
     }
 
-    /// Reads `1048576`, `256MB`, `1GiB`, `1.5 GB`: a number and a unit, `B`, `kB` `MB` `GB` `TB` (1000) or `KiB` `MiB`
-    /// `GiB` `TiB` (1024), in any case. Refuses a bare `M`, which is 1000 in some programs and 1024 in others.
+    /// Parses a size such as `1048576`, `256MB`, `1GiB` or `1.5 GB`, and returns bytes.
     ///
-    /// - Throws: ``ParseError`` if the text is not a size.
+    /// Units are case-insensitive: `B`, the decimal `kB` to `TB`, and the binary `KiB` to `TiB`. A bare prefix such as
+    /// `M` is rejected, because tools disagree on whether it is decimal or binary.
+    ///
+    /// - Throws: ``ParseError`` if `text` is not a valid size.
     package static func parse(_ text: String) throws(ParseError) -> UInt64 {
         let number = text.prefix { $0.isASCII && ($0.isNumber || $0 == ".") }
         let unit = text.dropFirst(number.count).drop { $0 == " " }.lowercased()
-        let wrong = "\(quoted(text)) is not a size such as \"256MB\" or \"1GiB\""
+        let wrong = "invalid size \(quoted(text)): use a size such as \"256MB\" or \"1GiB\""
         guard let factor = factors[unit] else {
             if ["k", "m", "g", "t", "ki", "mi", "gi", "ti"].contains(unit), !number.isEmpty {
                 let letter = unit.prefix(1).uppercased()
@@ -47,7 +50,7 @@ package enum HumanSize {
         }
         guard let value = ExactDecimal(String(number)) else { throw ParseError(description: wrong) }
         guard let bytes = value.integer(times: factor) else {
-            throw ParseError(description: "\(quoted(text)) is not a whole number of bytes below 2^63")
+            throw ParseError(description: "invalid size \(quoted(text)): use a whole number of bytes below 2^63")
         }
         return bytes
     }

@@ -1,4 +1,4 @@
-/// Spans of time as text, as in the UPTIME column: `2 minutes`.
+/// Formats approximate durations for display, such as `2 minutes` in the UPTIME column.
 package enum RelativeTime {
     private static let minute: Int64 = 60
     private static let hour = 60 * minute
@@ -7,8 +7,9 @@ package enum RelativeTime {
     private static let month = 30 * day
     private static let year = 360 * day
 
-    /// The span in the largest unit that fits: `1 second`, `2 seconds`, `1 minute`, … `3 years`. A unit is singular
-    /// until twice its length. A week has 7 days, a month 30, a year 360. Below a second, and if negative, it is `now`.
+    /// Formats a duration in the largest unit that fits, rounded down. Anything under a second is `now`.
+    ///
+    /// A month counts as 30 days, and a year as 360.
     package static func format(_ span: Duration) -> String {
         let seconds = span.components.seconds
         switch seconds {

@@ -1,4 +1,4 @@
-/// Signals by name, as images write them (signal(7)).
+/// Parses Linux signal names, as used in image configurations. See signal(7).
 package enum SignalName {
     private static let numbers: [String: Int32] = [
         "HUP": 1, "INT": 2, "QUIT": 3, "ILL": 4, "TRAP": 5, "ABRT": 6, "IOT": 6, "BUS": 7, "FPE": 8, "KILL": 9,
@@ -9,7 +9,8 @@ package enum SignalName {
     /// glibc reserves the first two real-time signals.
     private static let realTime: ClosedRange<Int32> = 34...64
 
-    /// The number of `SIGQUIT`, `quit`, `3`, `SIGRTMIN+3` or `RTMAX-2`; nil for anything else.
+    /// Returns the number of a signal such as `SIGQUIT`, `quit`, `3`, `SIGRTMIN+3` or `RTMAX-2`, or `nil` if it is
+    /// invalid.
     package static func number(_ text: String) -> Int32? {
         if let number = Int32(text) { return (1...realTime.upperBound).contains(number) ? number : nil }
         var name = text.uppercased()

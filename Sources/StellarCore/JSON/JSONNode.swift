@@ -1,11 +1,9 @@
-/// A JSON value (RFC 8259) with its place in the document.
+/// A JSON value (RFC 8259) and its position in the document.
 ///
-/// Members keep their order and their duplicates, and numbers their text, so an error can name the place of a mistake
-/// and report a member that occurs twice.
+/// Member order, duplicate members and the text of numbers are preserved, so that errors can be reported precisely.
 package struct JSONNode: Sendable, Hashable {
-    /// The value.
     package var value: Value
-    /// The offset of its first byte, or any number that grows in document order.
+    /// The byte offset of the value. In a tree that was not parsed, any number that increases in document order.
     package var offset: Int
 
     package init(_ value: Value, offset: Int = 0) {
@@ -36,7 +34,7 @@ package struct JSONNode: Sendable, Hashable {
         }
     }
 
-    /// The value in an error about its type: `a string ("yes")`.
+    /// A description of the value for type errors, such as `a string ("yes")`.
     package var typeDescription: String {
         switch value {
         case .null: "null"
@@ -49,10 +47,10 @@ package struct JSONNode: Sendable, Hashable {
     }
 }
 
-/// An error in the text of a document.
+/// A syntax error in a JSON document.
 package struct JSONSyntaxError: Error, Sendable, Hashable {
     package var message: String
-    /// The offset of the mistake, in bytes.
+    /// The byte offset of the error.
     package var offset: Int
 
     package init(message: String, offset: Int) {
@@ -62,7 +60,7 @@ package struct JSONSyntaxError: Error, Sendable, Hashable {
 }
 
 extension JSONNode {
-    /// The same document with offsets that grow in document order, for a tree that does not come from a text.
+    /// Returns a copy with offsets that increase in document order. Use this for a tree that was built in code.
     package func numbered() -> JSONNode {
         var next = 0
         return numbered(&next)

@@ -1,8 +1,8 @@
-/// Reads JSON text (RFC 8259) into a ``JSONNode``.
+/// Parses JSON (RFC 8259) into a ``JSONNode``.
 ///
-/// Any bytes give a node or an error, never a trap. Limits on size, values and depth bound memory and stack.
+/// The parser is safe for untrusted input. It never traps, and limits the document's size, number of values and depth.
 package struct JSONReader {
-    /// The deepest nesting, which costs stack; app files are at most ten deep.
+    /// The maximum nesting depth, which bounds stack usage. App files need at most ten levels.
     package static let maximumDepth = 64
 
     private let bytes: [UInt8]
@@ -11,7 +11,7 @@ package struct JSONReader {
     private var valueCount = 0
     private let maximumValues: Int
 
-    /// Reads a whole document: one value, with nothing but white space (and a byte order mark before) around it.
+    /// Parses a document that holds one value. White space and a leading byte order mark are ignored.
     package static func read(
         _ bytes: [UInt8],
         maximumSize: Int,
@@ -44,7 +44,7 @@ package struct JSONReader {
         JSONSyntaxError(message: message, offset: offset ?? index)
     }
 
-    /// An error: the expected and the actual character, with a fix for comments and single quotes.
+    /// Returns an error for an unexpected character, with a hint for comments and single quotes.
     private func unexpected(_ expected: String) -> JSONSyntaxError {
         guard let byte = peek else { return error("expected \(expected), but the document ends here") }
         switch byte {
@@ -104,7 +104,7 @@ package struct JSONReader {
         skipSpace()
     }
 
-    /// Consumes the comma after an element, or the closing bracket; false for the bracket.
+    /// Consumes the comma or closing bracket after an element. Returns whether another element follows.
     private mutating func more(until close: UInt8) throws(JSONSyntaxError) -> Bool {
         skipSpace()
         if peek == close {
@@ -117,7 +117,7 @@ package struct JSONReader {
         index += 1
         skipSpace()
         if peek == close {
-            throw error("a comma before \"\(Unicode.Scalar(close))\" is not JSON; remove it", at: comma)
+            throw error("JSON does not allow a comma before \"\(Unicode.Scalar(close))\"; remove it", at: comma)
         }
         return true
     }
@@ -157,14 +157,14 @@ package struct JSONReader {
         return members
     }
 
-    /// A number of RFC 8259, section 6, as written.
+    /// Consumes a number (RFC 8259, section 6) and returns its text.
     private mutating func number() throws(JSONSyntaxError) -> String {
         let start = index
         if peek == UInt8(ascii: "-") { index += 1 }
         let first = index
         try digits()
         if bytes[first] == UInt8(ascii: "0"), index > first + 1 {
-            throw error("a number has no leading zeros", at: start)
+            throw error("a number must not have leading zeros", at: start)
         }
         if peek == UInt8(ascii: ".") {
             index += 1
@@ -193,7 +193,7 @@ package struct JSONReader {
             case UInt8(ascii: "\""):
                 index += 1
                 guard let text = String(validating: out, as: UTF8.self) else {
-                    throw error("this string is not UTF-8", at: start)
+                    throw error("this string is not valid UTF-8", at: start)
                 }
                 return text
             case UInt8(ascii: "\\"):
@@ -230,15 +230,15 @@ package struct JSONReader {
         }
         let unit = try codeUnit(start)
         if let scalar = Unicode.Scalar(unit) { return scalar }
-        // A surrogate (RFC 8259, section 7): the two halves make one scalar, one half makes none.
+        // A high surrogate must be followed by a low surrogate (RFC 8259, section 7).
         guard (0xD800..<0xDC00).contains(unit), peek == UInt8(ascii: "\\"), index + 1 < bytes.count,
             bytes[index + 1] == UInt8(ascii: "u")
-        else { throw error("half of a surrogate pair in a string", at: start) }
+        else { throw error("unpaired surrogate in a string", at: start) }
         index += 2
         let low = try codeUnit(start)
         guard (0xDC00..<0xE000).contains(low),
             let scalar = Unicode.Scalar(0x10000 + (unit - 0xD800) << 10 + (low - 0xDC00))
-        else { throw error("half of a surrogate pair in a string", at: start) }
+        else { throw error("unpaired surrogate in a string", at: start) }
         return scalar
     }
 
@@ -252,9 +252,9 @@ package struct JSONReader {
     }
 }
 
-/// Finds the line and column of offsets into a text, from 1, columns in Unicode scalars.
+/// Converts byte offsets to 1-based lines and columns. Columns count Unicode scalars.
 ///
-/// Offsets come in growing order, so it walks the text once.
+/// Offsets must be queried in ascending order, so that the text is scanned only once.
 package struct TextPositions {
     private let bytes: [UInt8]
     private var index: Int
@@ -266,7 +266,7 @@ package struct TextPositions {
         index = bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
     }
 
-    /// The place of an offset in bytes, which must not be smaller than the one before.
+    /// Returns the position of a byte offset, which must not be less than the previous one.
     package mutating func position(of offset: Int) -> (line: Int, column: Int) {
         while index < min(offset, bytes.count) {
             if bytes[index] == 0x0A {

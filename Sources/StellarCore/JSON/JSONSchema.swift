@@ -58,8 +58,15 @@ struct JSONSchema: Sendable {
         with("anyOf", .array(names.map { JSONNode(Self(["required": .strings([$0])]).value) }))
     }
 
-    /// The schema with the text that editors show for the value.
-    func described(_ description: String) -> Self { with("description", .string(description)) }
+    /// Returns the schema with the text that editors show for the value. An existing description follows the new one.
+    func described(_ description: String) -> Self {
+        guard let index = keywords.firstIndex(where: { $0.name == "description" }) else {
+            return with("description", .string(description))
+        }
+        var schema = self
+        let details = schema.keywords.remove(at: index).node.scalar ?? ""
+        return schema.with("description", .string("\(description)\n\n\(details)"))
+    }
 
     /// The schema with another keyword in front.
     func with(_ keyword: String, _ value: JSONNode.Value) -> Self {

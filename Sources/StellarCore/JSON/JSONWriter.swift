@@ -1,6 +1,6 @@
 extension JSONNode {
-    /// The node as JSON text: indented by four spaces with a final new line, or on one line. Members keep their order,
-    /// so the same node always gives the same bytes.
+    /// Serializes the node, either on one line or indented by four spaces with a trailing newline. Member order is
+    /// preserved.
     package func text(indented: Bool) -> String {
         var out = ""
         // Lists of plain values stay on one line.
@@ -8,9 +8,9 @@ extension JSONNode {
         return indented ? out + "\n" : out
     }
 
-    /// The node as JSON text with a line for each member and element, without a new line at its end.
+    /// Serializes the node with one member or element per line, and no trailing newline.
     ///
-    /// - Parameter width: spaces per level.
+    /// - Parameter width: The number of spaces per indentation level.
     package func text(indent width: Int) -> String {
         var out = ""
         write(to: &out, level: 0, style: Style(width: width, plainListsInLine: false))
@@ -24,7 +24,7 @@ extension JSONNode {
         func newLine(_ level: Int) -> String { "\n" + String(repeating: " ", count: width * level) }
     }
 
-    /// - Parameter level: the indentation level; nil is all on one line.
+    /// - Parameter level: The indentation level, or `nil` to write everything on one line.
     private func write(to out: inout String, level: Int?, style: Style) {
         switch value {
         case .null: out += "null"
@@ -76,8 +76,8 @@ extension JSONNode {
         out += close
     }
 
-    /// The text as a JSON string with its quotes. Escapes control characters, also those of C1, which are commands on a
-    /// terminal.
+    /// Returns `text` as a quoted JSON string. C1 control characters are also escaped, because terminals interpret
+    /// them.
     package static func quotedString(_ text: String) -> String {
         var out = "\""
         for scalar in text.unicodeScalars {

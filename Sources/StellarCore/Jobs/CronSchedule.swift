@@ -4,8 +4,9 @@
 /// values, ranges (`1-5`) or `*`; ranges and `*` can have a step (`*/15`). If neither day field starts with `*`, a day
 /// matches when either of them does.
 public struct CronSchedule: Sendable, Hashable, CustomStringConvertible {
-    /// Why a text is not a valid schedule.
+    /// An error that describes an invalid cron schedule.
     public struct ParseError: Error, Hashable, CustomStringConvertible {
+        /// A message that explains the problem and how to fix it.
         public let description: String
     }
 
@@ -26,7 +27,10 @@ public struct CronSchedule: Sendable, Hashable, CustomStringConvertible {
         "@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *",
     ]
 
-    /// Parses a schedule.
+    /// Parses a schedule of at most 512 ASCII characters.
+    ///
+    /// The shorthands `@hourly`, `@daily`, `@midnight`, `@weekly`, `@monthly`, `@yearly` and `@annually` are also
+    /// accepted.
     ///
     /// - Throws: ``ParseError`` if the syntax is invalid, or if no date matches, as with `0 0 30 2 *`.
     public init(_ text: String) throws(ParseError) {

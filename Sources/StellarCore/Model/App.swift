@@ -1,32 +1,31 @@
-/// An application: services that are created, inspected and deleted together under one name.
+/// A named group of services that are deployed, inspected and deleted together.
 ///
-/// An app file describes one app (``AppFile``). A program can also build the app in code; ``validate()`` then reports
-/// the errors of a file with the same content.
+/// Parse an app from an app file with ``AppFile``, or build one in code and check it with ``validate()``.
 public struct App: Sendable, Hashable {
-    /// The app's name: a DNS label, since it is part of every replica's name (see ``Name``).
+    /// The app's name. It must be a lowercase DNS label (see ``Name``), because it is part of every replica's DNS name.
     public var name: String
-    /// Labels of the app as a whole. Containers do not get them; they get ``Service/labels``.
+    /// The app's labels. They are not applied to containers; use ``Service/labels`` for that.
     public var labels: Labels
-    /// The services in the order of the file. Each has a name of its own.
+    /// The app's services, in file order. An app has 1 to ``AppFile/maximumServices`` services, with unique names.
     public var services: [Service]
-    /// The secrets that get their values in a deploy, by name. Other secrets must be set with `sctl secrets set`.
+    /// The secrets whose values are supplied during a deploy, by name. Set other secrets with `sctl secrets set`.
     public var secrets: [String: SecretSource] = [:]
 
-    /// Creates an app without checking it; ``validate()`` checks it.
+    /// Creates an app. Call ``validate()`` to check it.
     public init(name: String, labels: Labels = [:], services: [Service] = []) {
         self.name = name
         self.labels = labels
         self.services = services
     }
 
-    /// The ids of all replicas: services in order, replicas from 0.
+    /// The IDs of all replicas, in service order. Each service's replicas are numbered from 0.
     public var slots: [ContainerID] {
         services.flatMap { service in
             (0..<max(0, service.replicas)).map { ContainerID(app: name, service: service.name, replica: $0) }
         }
     }
 
-    /// The service with this name; nil if the app has none.
+    /// Returns the service with the given name, or `nil` if there is none.
     public func service(named name: String) -> Service? {
         services.first { $0.name == name }
     }

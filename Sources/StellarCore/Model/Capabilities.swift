@@ -1,24 +1,25 @@
-/// Changes to the default set of Linux capabilities (capabilities(7)): ``drop`` applies first, then ``add``.
+/// Changes to a container's default set of Linux capabilities.
+///
+/// ``drop`` is applied first, then ``add``. See capabilities(7).
 public struct Capabilities: Sendable, Hashable {
-    /// Capabilities to add: names such as `CAP_NET_ADMIN`, or ``all``.
+    /// The capabilities to add: names such as `CAP_NET_ADMIN`, or ``all``. Adding any requires the admin role.
     public var add: [String]
-    /// Capabilities to drop: names such as `CAP_CHOWN`, or ``all``.
+    /// The capabilities to drop: names such as `CAP_CHOWN`, or ``all``.
     public var drop: [String]
 
-    /// Creates a change; without arguments, it changes nothing.
+    /// Creates a set of changes. The defaults leave the container's capabilities unchanged.
     public init(add: [String] = [], drop: [String] = []) {
         self.add = add
         self.drop = drop
     }
 
-    /// Whether it changes nothing.
+    /// Whether no capabilities are added or dropped.
     public var isEmpty: Bool { add.isEmpty && drop.isEmpty }
 
-    /// The word for every capability.
+    /// The name that stands for all capabilities.
     public static let all = "ALL"
 
-    /// The full name of a capability: `CAP_NET_ADMIN` for `NET_ADMIN`, `net_admin` or `CAP_NET_ADMIN`; nil for a name
-    /// that Linux does not have.
+    /// Returns a capability's full name, such as `CAP_NET_ADMIN` for `net_admin`, or `nil` if the name is unknown.
     package static func canonicalName(_ text: String) -> String? {
         let upper = text.uppercased()
         if upper == all { return all }

@@ -1,10 +1,10 @@
-/// When the node that takes a command asks the registry which image a tag names.
+/// Controls when a deploy asks the registry to resolve an image tag.
 public enum PullPolicy: String, Sendable, Hashable, CaseIterable {
-    /// At each create; without an answer, the create fails.
+    /// Resolve the tag on every deploy, and fail if the registry does not respond.
     case always
-    /// Only if no node that is asked has an image of that name.
+    /// Resolve the tag only if none of the queried nodes has an image with that name.
     case missing
-    /// Never: a node must have the image.
+    /// Never contact the registry. The image must already be on a node.
     case never
 }
 
@@ -18,64 +18,66 @@ public enum NetworkMode: Sendable, Hashable {
     case disabled
 }
 
-/// A line of a container's /etc/hosts.
+/// An additional entry in a container's `/etc/hosts`. See hosts(5).
 public struct HostEntry: Sendable, Hashable {
     /// The host name.
     public var name: String
     /// An IPv4 or IPv6 address as text, or ``hostGateway``.
     public var address: String
 
-    /// Stands for the address at which a container reaches its own node, as in Docker.
+    /// A placeholder for the IP address at which a container reaches its own node, as in Docker.
     public static let hostGateway = "host-gateway"
 
-    /// Creates an entry.
+    /// Creates an entry that maps a host name to an IP address.
     public init(name: String, address: String) {
         self.name = name
         self.address = address
     }
 }
 
-/// A limit of the process, see getrlimit(2).
+/// A resource limit (ulimit) of a container's process.
+///
+/// The unit depends on the resource. See getrlimit(2).
 public struct ProcessLimit: Sendable, Hashable {
     /// The limit's name in lower case, without `RLIMIT_`; one of ``knownNames``.
     public var name: String
-    /// What counts; the process may raise it up to ``hard``.
+    /// The limit that the kernel enforces. The process may raise it up to ``hard``.
     public var soft: UInt64
-    /// The most that the process may set.
+    /// The ceiling for ``soft``. For `nofile`, it is at most 1,048,576 and cannot be ``unlimited``.
     public var hard: UInt64
 
-    /// Creates a limit.
+    /// Creates a limit. `soft` must not be greater than `hard`.
     public init(name: String, soft: UInt64, hard: UInt64) {
         self.name = name
         self.soft = soft
         self.hard = hard
     }
 
-    /// No limit (`RLIM_INFINITY`).
+    /// The value that means no limit (`RLIM_INFINITY`).
     public static let unlimited = UInt64.max
-    /// The limits of Linux.
+    /// The names of the resource limits that Linux supports, in alphabetical order.
     public static let knownNames = [
         "as", "core", "cpu", "data", "fsize", "locks", "memlock", "msgqueue", "nice", "nofile", "nproc", "rss",
         "rtprio", "rttime", "sigpending", "stack",
     ]
 }
 
-/// A device of the node in a container.
+/// A host device that is made available in a container. Using one requires the admin role.
 public struct Device: Sendable, Hashable {
-    /// The path on the node: `/dev/ttyUSB0`.
+    /// The device's path on the node, such as `/dev/ttyUSB0`. It must be under `/dev`.
     public var source: String
-    /// The path in the container.
+    /// The device's path in the container. It must be under `/dev`.
     public var destination: String
-    /// What the container may do: `r` read, `w` write, `m` make its device file.
+    /// The container's permissions: any combination of `r` (read), `w` (write) and `m` (mknod).
     public var access: String
 
-    /// Creates a device; without a destination, the container has it at the node's path.
+    /// Creates a device mapping. If `destination` is `nil`, the container uses the same path as the node.
     public init(source: String, destination: String? = nil, access: String = Device.fullAccess) {
         self.source = source
         self.destination = destination ?? source
         self.access = access
     }
 
-    /// Read, write and make.
+    /// The ``access`` value that allows read, write and mknod.
     public static let fullAccess = "rwm"
 }

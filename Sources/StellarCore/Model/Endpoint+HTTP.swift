@@ -1,74 +1,81 @@
 extension Endpoint {
-    /// The proxy settings of an HTTP endpoint: the member `config` of the app file.
+    /// The proxy settings of an HTTP endpoint. In an app file, this is the endpoint's `config` field.
     public struct HTTP: Sendable, Hashable {
-        /// How the proxy chooses a replica for a request. Raw values are the words of app files.
+        /// A load balancing policy. The raw values are those used in app files.
         public enum Policy: String, Sendable, Hashable, CaseIterable {
-            /// Any.
+            /// Choose a replica at random.
             case random
-            /// The one with the fewest requests under way.
+            /// Choose the replica with the fewest active requests.
             case leastConnections = "least_conn"
-            /// One after the other.
+            /// Choose each replica in turn.
             case roundRobin = "round_robin"
-            /// The same for each client address, as long as the replicas are the same.
+            /// Choose by a hash of the client's IP address. A client keeps its replica until the set of replicas
+            /// changes.
             case clientHash = "ip_hash"
-            /// The same for each path.
+            /// Choose by a hash of the request URI.
             case pathHash = "uri_hash"
         }
 
-        /// What the replicas speak. Raw values are the words of app files.
+        /// The protocol that the proxy uses to connect to replicas. The raw values are those used in app files.
         public enum Upstream: String, Sendable, Hashable, CaseIterable {
-            /// HTTP/1.1, in plain text.
+            /// HTTP/1.1 without TLS.
             case http
-            /// HTTPS.
+            /// HTTP over TLS.
             case https
-            /// HTTP/2 in plain text, as gRPC does.
+            /// HTTP/2 without TLS, as used by gRPC servers.
             case h2c
         }
 
-        /// Where the certificate of an endpoint with ``tls`` is from.
+        /// The source of an HTTPS endpoint's certificate.
         public enum Certificate: Sendable, Hashable {
-            /// A public authority, by ACME. For names that nobody can register, the node's own authority.
+            /// Obtain a certificate from a public CA with ACME (RFC 8555). Names in private domains use the internal
+            /// CA.
             case automatic
-            /// The node's own authority, whatever the name.
+            /// Always use the internal CA. In an app file, this is `"tls": "internal"`.
             case ownAuthority
-            /// Files of the nodes, in PEM: the certificate with its chain, and its key.
+            /// Use PEM files on the nodes, given as the absolute paths of the certificate chain and the private key.
+            /// This requires the admin role.
             case files(certificate: String, key: String)
         }
 
-        /// The start of the paths that the endpoint serves: `/api` for `/api` and all below it; empty for all paths.
+        /// The path prefix to serve, up to 256 bytes. `/api` matches `/api` and every path below it. Empty matches all
+        /// paths.
         public var path = ""
-        /// Whether requests reach the replicas without ``path``.
+        /// Whether the proxy removes the ``path`` prefix before it forwards a request.
         public var stripsPath = false
         /// Whether the proxy serves HTTPS.
         public var tls: Bool
-        /// Where the certificate is from.
+        /// The source of the certificate. It is used only if ``tls`` is `true`.
         public var certificate = Certificate.automatic
-        /// How the proxy chooses a replica.
+        /// The load balancing policy.
         public var policy = Policy.random
-        /// What the replicas speak.
+        /// The protocol that the proxy uses to connect to replicas.
         public var upstream = Upstream.http
-        /// Whether any certificate of a replica will do, with ``Upstream/https``.
+        /// Whether the proxy skips verifying the replicas' certificates. Valid only with ``Upstream/https``.
         public var skipsVerification = false
-        /// How long a replica may take to start its response, 1 ms to 24 h; nil means no limit.
+        /// How long to wait for a replica's response headers, from 1 ms to 24 hours. `nil` means no timeout.
         public var timeouts: Duration?
-        /// How long the proxy tries replicas for one request, up to 24 h; nil is 5 s.
+        /// How long the proxy keeps trying replicas for one request, up to 24 hours. `nil` means 5 seconds.
         public var proxyTryDuration: Duration?
-        /// How long the proxy leaves out a failed replica, up to 24 h; nil is not at all.
+        /// How long the proxy avoids a replica after a failure, up to 24 hours. If `nil`, failed replicas are not
+        /// avoided.
         public var proxyFailTimeout: Duration?
-        /// The largest body of a request, e.g. `10MB`; empty is no limit.
+        /// The maximum size of a request body, such as `10MB`. Empty means no limit.
         public var limits: String
         /// Headers that the proxy sets in requests to the replicas.
         public var proxyUpstreamHeaders: [String: String]
         /// Headers that the proxy sets in responses.
         public var headers: [String: String] = [:]
-        /// Who may use the endpoint: the bcrypt hash of the password by user; empty is everybody.
+        /// The bcrypt password hashes for HTTP basic authentication (RFC 7617), by user name. If empty, no
+        /// authentication is required.
         public var users: [String: String] = [:]
         /// Whether the proxy compresses responses.
         public var compresses = false
-        /// Directives of a Caddyfile that requests pass before they reach a replica.
+        /// Additional Caddyfile directives that run before a request is forwarded, up to 16 KiB in total. They require
+        /// the admin role.
         public var directives: [String] = []
 
-        /// Creates settings. The rarer ones have no parameter; set them afterwards.
+        /// Creates proxy settings. Set the less common properties after initialization.
         public init(
             tls: Bool = false,
             timeouts: Duration? = nil,

@@ -1,32 +1,34 @@
-/// A port of a service, which the nameserver announces as an SRV record.
+/// A named port of a service, published in DNS as an SRV record (RFC 2782).
 ///
-/// An HTTP endpoint is served by the proxy of every node, at its ``host`` and with the settings of ``http``.
+/// The proxy on every node also serves each HTTP endpoint at its ``host``, with the settings in ``http``.
 public struct Endpoint: Sendable, Hashable {
-    /// A protocol. Raw values are the words of app files and SRV records.
+    /// An endpoint's protocol. The raw values are those used in app files and SRV records.
     public enum Kind: String, Sendable, Hashable, CaseIterable {
         /// A TCP port.
         case tcp
         /// A UDP port.
         case udp
-        /// HTTP over TCP, for the proxy.
+        /// An HTTP port that the proxy serves.
         case http
 
         /// The transport protocol: `tcp` or `udp`.
         public var transport: String { self == .udp ? "udp" : "tcp" }
     }
 
-    /// The first label of the SRV name, without its underscore: `_<service>._<protocol>.<app>.<service>.stellar`.
+    /// The endpoint's name: a DNS label of up to 62 characters.
+    ///
+    /// The SRV record is named `_<endpoint>._<protocol>.<app>.<service>.stellar`.
     public var service: String
-    /// The protocol on the port.
+    /// The protocol that the port uses.
     public var `protocol`: Kind
-    /// The host name that the proxy serves, `*.` allowed in front. An HTTP endpoint must have one.
+    /// The host name that the proxy serves. It may start with the wildcard `*.`. Required for HTTP endpoints.
     public var host: String?
     /// The port in the container, 1 to 65535.
     public var port: UInt16
-    /// The proxy settings; for HTTP only.
+    /// The proxy settings, or `nil` for the defaults. Valid only for HTTP endpoints.
     public var http: HTTP?
 
-    /// Creates an endpoint.
+    /// Creates an endpoint. ``App/validate()`` checks its values.
     public init(service: String, protocol: Kind = .tcp, host: String? = nil, port: UInt16, http: HTTP? = nil) {
         self.service = service
         self.protocol = `protocol`

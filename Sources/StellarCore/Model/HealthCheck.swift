@@ -1,42 +1,43 @@
-/// A check of whether a replica works.
+/// A periodic test of whether a replica is healthy.
 ///
-/// The replica's node runs it. Only a healthy replica gets requests by the service's name, by the proxy and by published ports;
-/// one that is unhealthy is restarted, if its ``RestartPolicy`` allows. ``HealthTracker`` has the rules.
+/// The replica's node runs the check. Only healthy replicas receive traffic through the service's DNS name, the proxy
+/// and published ports. An unhealthy replica is restarted if its ``RestartPolicy`` allows it. ``HealthTracker``
+/// implements the state transitions.
 public struct HealthCheck: Sendable, Hashable {
-    /// What a check does.
+    /// The test that a health check runs.
     public enum Probe: Sendable, Hashable {
-        /// Runs a command in the container; exit status 0 is healthy.
+        /// Runs a command in the container. The probe succeeds if the command exits with status 0.
         case exec(command: [String])
-        /// Connects to a port; an accepted connection is healthy.
+        /// Connects to a TCP port. The probe succeeds if the connection is accepted.
         case tcp(port: UInt16)
-        /// Sends a GET request; the response decides.
+        /// Sends an HTTP GET request. The probe succeeds if the response has the expected status and body.
         case http(Request)
-        /// Asks the standard health service of gRPC (grpc.health.v1) for a service; an empty name is the whole server.
+        /// Calls the standard gRPC health service, `grpc.health.v1`. An empty `service` checks the whole server.
         case grpc(port: UInt16, service: String)
-        /// No check, not even the image's own.
+        /// Disables health checks, including the one defined in the image.
         case none
 
-        /// A GET request that needs nothing but a status from 200 to 399.
+        /// Returns a probe that sends a GET request and accepts any status from 200 to 399.
         public static func http(port: UInt16, path: String) -> Probe { .http(Request(port: port, path: path)) }
     }
 
-    /// An HTTP request, and which response is healthy.
+    /// The request that an HTTP probe sends, and the response that it expects.
     public struct Request: Sendable, Hashable {
-        /// The port of the replica.
+        /// The port in the container, from 1 to 65535.
         public var port: UInt16
-        /// The path of the URL, with the query.
+        /// The URL path, including any query. It must start with `/`.
         public var path: String
-        /// Further headers of the request, by name.
+        /// Additional request headers, by name.
         public var headers: [String: String]
-        /// The statuses that are healthy.
+        /// The status codes that count as healthy, within 100 to 599.
         public var status: ClosedRange<Int>
-        /// A text that the first 64 KiB of the response's body have to contain; empty for any body.
+        /// Text that must appear in the first 64 KiB of the response body, up to 1024 bytes. Empty accepts any body.
         public var body: String
 
-        /// The default of ``status``: whatever is no error.
+        /// The default for ``status``: any success or redirect.
         public static let defaultStatus = 200...399
 
-        /// Creates a request.
+        /// Creates an HTTP probe request.
         public init(
             port: UInt16,
             path: String = "/",
@@ -52,31 +53,33 @@ public struct HealthCheck: Sendable, Hashable {
         }
     }
 
-    /// What the check does.
+    /// The test to run.
     public var probe: Probe
-    /// The time from the end of one probe to the next, 100 ms to 24 h.
+    /// The time from the end of one probe to the start of the next, from 100 ms to 24 hours.
     public var interval: Duration
-    /// The time limit of one probe, 100 ms to 24 h.
+    /// The timeout for each probe, from 100 ms to 24 hours.
     public var timeout: Duration
-    /// How much longer than ``retries`` times ``interval`` a replica has until it is healthy for the first time, up to 24 h.
+    /// Extra time for a new replica to become healthy, up to 24 hours.
+    ///
+    /// A replica that has never passed a probe becomes unhealthy after `startPeriod + retries × interval`.
     public var startPeriod: Duration
-    /// The time from one probe to the next until the first success, 100 ms to 24 h; never longer than ``interval``.
+    /// The time between probes while a replica is starting, from 100 ms to 24 hours. It is capped at ``interval``.
     public var startInterval: Duration
-    /// Failures in a row that make a healthy replica unhealthy, 1 to 1000.
+    /// The number of consecutive failures that make a healthy replica unhealthy, from 1 to 1000.
     public var retries: Int
     /// Whether this is the implicit readiness check, which ends at its first success and never restarts a replica.
     package var isReadinessOnly = false
 
-    /// The default of ``interval``, as in Docker.
+    /// The default for ``interval``: 30 seconds, as in Docker.
     public static let defaultInterval = Duration.seconds(30)
-    /// The default of ``timeout``: Docker's 30 s would hide a probe that hangs.
+    /// The default for ``timeout``: 5 seconds. This detects a hung probe sooner than Docker's 30 seconds.
     public static let defaultTimeout = Duration.seconds(5)
-    /// The default of ``startInterval``: a new replica gets requests soon after it can serve them.
+    /// The default for ``startInterval``: 1 second, so that a new replica receives traffic soon after it is ready.
     public static let defaultStartInterval = Duration.seconds(1)
-    /// The default of ``retries``, as in Docker.
+    /// The default for ``retries``: 3, as in Docker.
     public static let defaultRetries = 3
 
-    /// Creates a check.
+    /// Creates a health check. ``App/validate()`` checks its values.
     public init(
         probe: Probe,
         interval: Duration = HealthCheck.defaultInterval,

@@ -1,10 +1,12 @@
-/// Says how `sctl deploy` builds a service's image on the user's machine. The daemon never builds an image.
+/// The settings with which `sctl deploy` builds a service's image on the user's machine.
+///
+/// The daemon never builds images.
 public struct ImageBuild: Sendable, Hashable {
     /// The directory to build in, relative to the app file, or the URL of a Git repository.
     public var context: String
-    /// The path of the Dockerfile, relative to ``context``; nil for the builder's default.
+    /// The path of the Dockerfile, relative to ``context``. If `nil`, the builder's default is used.
     public var dockerfile: String?
-    /// The stage to build; nil for the last one.
+    /// The stage of a multi-stage Dockerfile to build. If `nil`, the last stage is built.
     public var target: String?
     /// Build arguments, as `KEY=value`.
     public var args: [String] = []

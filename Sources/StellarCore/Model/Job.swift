@@ -1,22 +1,22 @@
-/// Makes a service a job: a program that runs to completion, and succeeds only by exiting with status 0.
+/// The settings of a job: a service that runs to completion and succeeds by exiting with status 0.
 ///
-/// A job that has no ``schedule`` and is not ``isManual`` runs once in each deploy that adds or changes it. `sctl jobs run` can
-/// start any job. Runs of one job never overlap.
+/// A job that has no ``schedule`` and is not manual runs once in each deploy that adds or changes it. `sctl jobs run`
+/// can start any job. Runs of the same job never overlap.
 public struct JobPolicy: Sendable, Hashable {
-    /// When the job runs; nil if it has no schedule.
+    /// The job's cron schedule, or `nil` if it is not scheduled. It cannot be combined with ``isManual``.
     public var schedule: CronSchedule?
-    /// The IANA time zone of ``schedule``, such as `Europe/Berlin`; nil is UTC.
+    /// The IANA time zone of ``schedule``, such as `Europe/Berlin`. `nil` means UTC.
     public var timeZone: String?
     /// Whether the job runs only on request.
     public var isManual = false
-    /// How often a failed run is tried again, 0 to ``maximumRetries``.
+    /// The number of times to retry a failed run, from 0 to ``maximumRetries``.
     public var retries = 0
-    /// The time limit of each attempt, 1 second to 7 days.
+    /// The timeout for each attempt, from 1 second to 7 days.
     public var timeout = JobPolicy.defaultTimeout
 
-    /// The default of ``timeout``. Without a limit, one hung run would block all later ones.
+    /// The default for ``timeout``: 1 hour. Without a timeout, one hung run would block all later runs.
     public static let defaultTimeout = Duration.seconds(3600)
-    /// The largest value of ``retries``.
+    /// The maximum value of ``retries``.
     public static let maximumRetries = 100
 
     /// Creates the policy of a job that runs during a deploy.
@@ -26,26 +26,26 @@ public struct JobPolicy: Sendable, Hashable {
     public var runsOnDeploy: Bool { schedule == nil && !isManual }
 }
 
-/// A command that must succeed before a new revision of a service starts, such as a database migration.
+/// A command that must succeed before a new version of a service starts, such as a database migration.
 ///
-/// It runs once per deploy, not per replica, in a container of its own with the service's image, environment and volumes. See
-/// `pre_start` in the Compose Specification.
+/// The step runs once per deploy, not once per replica. It has its own container, with the service's image, environment
+/// and volumes. See `pre_start` in the Compose Specification.
 public struct PreStartStep: Sendable, Hashable {
-    /// Replaces the service's `args` if it has any, and otherwise its command.
+    /// The command and its arguments. It replaces the service's `args` if they are set, and otherwise its `command`.
     public var command: [String]
-    /// The user, in the format of ``Service/Process/user``; nil is the service's user.
+    /// The user to run as, in the format of ``Service/Process/user``. If `nil`, the service's user is used.
     public var user: String?
-    /// The working directory; nil is the service's.
+    /// The working directory, as an absolute path. If `nil`, the service's working directory is used.
     public var workdir: String?
-    /// Variables as `KEY=value`, which add to or replace those of the service.
+    /// Environment variables, as `KEY=value`, that add to or override those of the service.
     public var env: [String] = []
-    /// The time limit, 1 second to 7 days.
+    /// The step's timeout, from 1 second to 7 days. The default is 1 hour.
     public var timeout = JobPolicy.defaultTimeout
 
-    /// The most steps that a service can have.
+    /// The maximum number of steps in a service.
     public static let maximumCount = 8
 
-    /// Creates a step.
+    /// Creates a step that runs `command` with the service's user, working directory and environment.
     public init(command: [String]) {
         self.command = command
     }
@@ -55,7 +55,7 @@ public struct PreStartStep: Sendable, Hashable {
 public enum DependencyCondition: String, Sendable, Hashable, CaseIterable {
     /// A replica of the dependency is running.
     case started = "service_started"
-    /// All reachable replicas of the dependency pass their checks.
+    /// All reachable replicas of the dependency pass their health checks.
     case healthy = "service_healthy"
     /// The dependency is a job, and has succeeded.
     case completed = "service_completed_successfully"
@@ -107,7 +107,7 @@ extension App {
 }
 
 extension ContainerID {
-    /// The replica numbers of the containers of job runs. They are above those of replicas and of `sctl run`.
+    /// The replica numbers reserved for job runs. They are higher than those used by replicas and by `sctl run`.
     private static let runNumbers = 1_000_000..<10_000_000
 
     /// The id of the container for run `number` of this replica's service.

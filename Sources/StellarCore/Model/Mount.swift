@@ -1,17 +1,18 @@
-/// A file system mounted into a container, in the terms of the OCI runtime specification.
+/// A file system that is mounted into a container. See "Mounts" in the OCI runtime specification.
 public struct Mount: Sendable, Hashable {
-    /// `bind`, `tmpfs` or another of ``knownTypes``.
+    /// The file system type, such as `bind` or `tmpfs`. It must be one of ``knownTypes``.
     public var type: String
-    /// The source. For `bind` it is an absolute path on the node, which must exist unless ``createsSource`` is set.
+    /// The mount source. For a bind mount, this is an absolute path on the node, which must exist unless
+    /// ``createsSource`` is `true`.
     public var source: String
-    /// The absolute path in the container. No two mounts of a service share one.
+    /// The absolute path in the container. It must be unique within the service.
     public var destination: String
-    /// Options of mount(8), one each: `ro`, `rbind`, `size=64m`.
+    /// The mount(8) options, one per element, such as `ro`, `rbind` or `size=64m`.
     public var options: [String]
     /// Whether the node creates the source directory of a bind mount if it is missing (mode 0755, owned by the process's user).
     public var createsSource: Bool
 
-    /// Creates a mount.
+    /// Creates a mount. ``App/validate()`` checks its values.
     public init(
         type: String = "bind",
         source: String = "",
@@ -26,11 +27,12 @@ public struct Mount: Sendable, Hashable {
         self.createsSource = createsSource
     }
 
-    /// The mount types that an app may use: runc needs only a source and options for them.
+    /// The supported mount types. runc needs only a source and options to mount them.
     public static let knownTypes = ["bind", "tmpfs", "proc", "sysfs", "devpts", "mqueue", "cgroup", "overlay"]
 }
 
 extension Mount {
-    /// With one of these options, mount(2) ignores the type and acts on what is there: a `tmpfs` would be a folder of the node.
+    /// Options that make mount(2) ignore the file system type. With one of them, a `tmpfs` mount could expose a host
+    /// directory.
     package static let operations: Set<String> = ["bind", "rbind", "remount", "move"]
 }

@@ -1,15 +1,15 @@
-/// A node of the cluster, as placement and clients see it.
+/// A machine in the cluster, as seen by placement and by API clients.
 public struct Node: Sendable, Hashable, Codable, Identifiable {
-    /// The node's id: by default its host name.
+    /// The node's unique name. By default, this is its host name.
     public var id: String
-    /// The address of its API, `host:port`. Placement does not use it.
+    /// The address of the node's API, as `host:port`. Placement does not use it.
     public var address: String
-    /// The labels that placement preferences name.
+    /// The node's labels, which a ``PlacementPreference`` can select or spread over.
     public var labels: Labels
-    /// The platform, CPUs and memory; nil if unknown.
+    /// The node's platform, CPUs and memory. If `nil`, placement assumes that any service fits.
     public var capacity: NodeCapacity?
 
-    /// Creates a node.
+    /// Creates a node. Placement requires only `id`.
     public init(id: String, address: String = "", labels: Labels = [:], capacity: NodeCapacity? = nil) {
         self.id = id
         self.address = address
@@ -20,14 +20,14 @@ public struct Node: Sendable, Hashable, Codable, Identifiable {
 
 /// The platform, CPUs and memory of a node, as the node reports them.
 public struct NodeCapacity: Sendable, Hashable, Codable {
-    /// The platform of its images in the form of the OCI image index, `linux/amd64` or `linux/arm/v7`.
+    /// The node's platform in OCI image index notation, such as `linux/amd64` or `linux/arm/v7`.
     public var platform: String
-    /// CPUs in thousandths: 2000 is two CPUs.
+    /// The number of CPUs, in thousandths. For example, 2000 is two CPUs.
     public var cpuMillis: UInt64
-    /// Memory in bytes.
+    /// The total memory, in bytes.
     public var memory: UInt64
 
-    /// Creates a capacity.
+    /// Creates a capacity from a platform, thousandths of a CPU, and bytes of memory.
     public init(platform: String, cpuMillis: UInt64, memory: UInt64) {
         self.platform = platform
         self.cpuMillis = cpuMillis
@@ -35,38 +35,38 @@ public struct NodeCapacity: Sendable, Hashable, Codable {
     }
 }
 
-/// The containers that are assigned to a node, and the resources that they reserve.
+/// The number of replicas assigned to a node, and the resources that they reserve.
 public struct NodeLoad: Sendable, Hashable {
-    /// The number of containers.
+    /// The number of replicas.
     public var slots: Int
-    /// The sum of their ``Resources/cpuMillis``; a service without a limit counts as 0.
+    /// The sum of the replicas' CPU limits, in thousandths of a CPU. A replica without a limit counts as 0.
     public var cpuMillis: UInt64
-    /// The sum of their ``Resources/memory``, in bytes; a service without a limit counts as 0.
+    /// The sum of the replicas' memory limits, in bytes. A replica without a limit counts as 0.
     public var memory: UInt64
 
-    /// Creates a load; without arguments, that of a node without containers.
+    /// Creates a load. The defaults describe an empty node.
     public init(slots: Int = 0, cpuMillis: UInt64 = 0, memory: UInt64 = 0) {
         self.slots = slots
         self.cpuMillis = cpuMillis
         self.memory = memory
     }
 
-    /// Adds one container of the service.
+    /// Adds one replica of `service` to the load. The sums saturate at `UInt64.max`.
     public mutating func add(_ service: Service) {
         slots += 1
         cpuMillis = cpuMillis.addingClamped(service.resources.cpuMillis ?? 0)
         memory = memory.addingClamped(service.resources.memory ?? 0)
     }
 
-    /// Whether the node has unreserved memory for one more container of the service. A service without a memory limit
-    /// always fits, and so does any service if the capacity is unknown.
+    /// Returns whether the node has enough unreserved memory for another replica. This is always true if the service
+    /// has no memory limit or the capacity is unknown.
     func hasMemory(for service: Service, on capacity: NodeCapacity?) -> Bool {
         guard let capacity, let wanted = service.resources.memory else { return true }
         return memory.addingClamped(wanted) <= capacity.memory
     }
 
-    /// Whether one more container of the service would reserve more CPUs than the node has. Containers share CPUs in
-    /// time, so this makes a node less suitable and does not exclude it.
+    /// Returns whether another replica would overcommit the node's CPUs. CPUs are time-shared, so this lowers the
+    /// node's rank but does not exclude it.
     func lacksCPU(for service: Service, on capacity: NodeCapacity?) -> Bool {
         guard let capacity, let wanted = service.resources.cpuMillis else { return false }
         return cpuMillis.addingClamped(wanted) > capacity.cpuMillis
@@ -74,7 +74,7 @@ public struct NodeLoad: Sendable, Hashable {
 }
 
 extension UInt64 {
-    /// The sum, or the largest number where it is larger.
+    /// Adds `other`, saturating at `UInt64.max`.
     fileprivate func addingClamped(_ other: UInt64) -> UInt64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum

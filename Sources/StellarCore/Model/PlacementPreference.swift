@@ -1,18 +1,22 @@
-/// Which nodes may run a service, and how its replicas are spread over them.
+/// Constraints on which nodes may run a service, and on how its replicas are spread across them.
 ///
-/// A node may run the service if ``nodeIDs`` lists it or if it has all ``labels``. If both are empty, every node may.
+/// A node is eligible if it is listed in ``nodeIDs`` or has all of the ``labels``. If both are empty, every node is
+/// eligible.
 public struct PlacementPreference: Sendable, Hashable {
-    /// The ids of nodes that may run the service.
+    /// The IDs of eligible nodes.
     public var nodeIDs: [String]
-    /// The labels of nodes that may run the service. An empty value on the node matches any value here.
+    /// The labels that make a node eligible. A node label with an empty value matches any value.
     public var labels: Labels
-    /// Keys of node labels. Placement spreads the replicas evenly over the values of the first label, then of the
-    /// second. Nodes without the label count as one group.
+    /// The node label keys to spread replicas across, in order of priority.
+    ///
+    /// Replicas are spread evenly across the values of the first label, then of the second, and so on. Nodes without
+    /// the label form one group.
     public var spread: [String]
-    /// The most replicas of the service on one node; nil is no limit.
+    /// The maximum number of the service's replicas on one node, from 1 to ``AppFile/maximumReplicas``. `nil` means no
+    /// limit.
     public var maxReplicasPerNode: Int?
 
-    /// Creates a preference; without arguments, it allows every node.
+    /// Creates a preference. The defaults allow every node.
     public init(
         nodeIDs: [String] = [],
         labels: Labels = [:],
@@ -25,7 +29,7 @@ public struct PlacementPreference: Sendable, Hashable {
         self.maxReplicasPerNode = maxReplicasPerNode
     }
 
-    /// Whether it changes nothing: every node is allowed, without spread and limit.
+    /// Whether the preference has no constraints, no spread and no per-node limit.
     public var isEmpty: Bool { allowsEveryNode && spread.isEmpty && maxReplicasPerNode == nil }
 
     /// Whether every node may run the service.

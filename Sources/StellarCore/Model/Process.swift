@@ -1,25 +1,27 @@
 extension Service {
-    /// The process of a container: its program, user, environment and working directory.
+    /// The command, user, environment and working directory of a container's process.
     public struct Process: Sendable, Hashable {
-        /// The numeric user. If this, ``gid`` and ``user`` are nil, the process runs as the image's user.
+        /// The numeric user ID. If `uid`, ``gid`` and ``user`` are all `nil`, the process runs as the image's user.
         public var uid: UInt32?
-        /// The numeric group. If this and ``user`` are nil, the process runs in group 0.
+        /// The numeric group ID. If ``uid`` is set and this is `nil`, the process runs in group 0.
         public var gid: UInt32?
-        /// The user as `NAME`, `NAME:GROUP`, `UID` or `UID:GID`. The node looks up names in the image's /etc/passwd and
-        /// /etc/group. A process has this or ``uid`` and ``gid``, not both.
+        /// The user as `NAME`, `NAME:GROUP`, `UID` or `UID:GID`.
+        ///
+        /// Names are looked up in the image's `/etc/passwd` and `/etc/group`. This cannot be combined with ``uid`` or
+        /// ``gid``.
         public var user: String?
-        /// The program and its arguments, instead of the image's entrypoint and command; empty keeps those.
+        /// The full command line, which replaces both the image's entrypoint and its command. If empty, they are kept.
         public var args: [String]
-        /// Replaces the image's entrypoint, and drops its command; empty keeps them. Not together with ``args``.
+        /// Replaces the image's entrypoint and clears its command, unless empty. This cannot be combined with ``args``.
         public var entrypoint: [String] = []
-        /// Replaces the image's command; empty keeps it. Not together with ``args``.
+        /// Replaces the image's command, unless empty. This cannot be combined with ``args``.
         public var command: [String] = []
-        /// Environment variables as `KEY=value`. They replace variables of the image with the same name.
+        /// Environment variables, as `KEY=value`. They override the image's variables of the same name.
         public var env: [String]
-        /// The working directory, an absolute path; nil keeps the image's.
+        /// The working directory, as an absolute path. If `nil`, the image's working directory is used.
         public var workdir: String?
 
-        /// Creates a process; without arguments, it is the image's own program as root.
+        /// Creates a process. The defaults run the image's command as the image's user.
         public init(
             uid: UInt32? = nil,
             gid: UInt32? = nil,

@@ -1,6 +1,8 @@
-/// A port of the nodes that leads to the replicas of a service: an entry of `ports` in the app file.
+/// A port or port range on the nodes that forwards traffic to a service's replicas.
+///
+/// In an app file, this is an entry of `ports`, such as `"8080:80"`.
 public struct PublishedPort: Sendable, Hashable {
-    /// The protocol of the packets.
+    /// The transport protocol of a published port.
     public enum Transport: String, Sendable, Hashable, CaseIterable {
         /// TCP.
         case tcp
@@ -8,36 +10,41 @@ public struct PublishedPort: Sendable, Hashable {
         case udp
     }
 
-    /// The nodes whose port it is. Raw values are the words of app files.
+    /// Selects the nodes that publish a port. The raw values are those used in app files.
     public enum Mode: String, Sendable, Hashable, CaseIterable {
-        /// Those that run a replica: each leads to its own replicas, which see the client's address.
+        /// Only nodes that run a replica publish the port. Each forwards to its own replicas, which see the client's IP
+        /// address.
         case host
-        /// All: each leads to all replicas. A replica on another node sees that node's address instead of the client's.
+        /// Every node publishes the port and forwards to all replicas. A replica on another node sees the forwarding
+        /// node's IP address instead of the client's.
         case mesh
     }
 
-    /// The addresses of a node that have the port.
+    /// Selects the IP addresses of a node on which a port is published.
     public enum Place: Sendable, Hashable {
         /// All addresses of the node.
         case everywhere
-        /// Those in a subnet; a subnet of one address is that address.
+        /// The node's addresses in a subnet. Use a /32 subnet for a single address.
         case subnet(IPv4Subnet)
-        /// Those that packets reach through a network interface: `eth1`.
+        /// The addresses reached through a network interface, such as `eth1`.
         case interface(String)
     }
 
-    /// The addresses that have the port.
+    /// The node addresses on which the port is published.
     public var place: Place
-    /// The ports of the node.
+    /// The port numbers on the node, from 1 to 65535.
+    ///
+    /// A range of more than 100 ports must use the same numbers in the container.
     public var ports: ClosedRange<UInt16>
-    /// The port in the container that the first of ``ports`` leads to; the others follow.
+    /// The container port for the first of ``ports``. The rest of the range maps to consecutive ports.
     public var containerPort: UInt16
-    /// The protocol.
+    /// The transport protocol.
     public var transport: Transport
-    /// The nodes; nil is ``Mode/host`` for a service with ``Service/node``, and ``Mode/mesh`` for others.
+    /// The publishing mode. If `nil`, it is ``Mode/host`` for a global service or one that sets ``Service/node``, and
+    /// ``Mode/mesh`` otherwise.
     public var mode: Mode?
 
-    /// Creates a port, without checking it.
+    /// Creates a published port. ``App/validate()`` checks its values.
     public init(
         _ ports: ClosedRange<UInt16>,
         to containerPort: UInt16,
@@ -49,12 +56,12 @@ public struct PublishedPort: Sendable, Hashable {
         (self.transport, self.mode) = (transport, mode)
     }
 
-    /// Whether both would take the same packets on one node.
+    /// Returns whether the two ports would conflict on the same node.
     package func overlaps(_ other: PublishedPort) -> Bool {
         transport == other.transport && ports.overlaps(other.ports) && place.overlaps(other.place)
     }
 
-    /// Whether the two can take the same packets on some node: an interface may have addresses of any subnet.
+    /// Returns whether the two ports could conflict on some node, assuming that an interface can be in any subnet.
     package func mayOverlap(_ other: PublishedPort) -> Bool {
         switch (place, other.place) {
         case (.interface, .subnet), (.subnet, .interface): transport == other.transport && ports.overlaps(other.ports)
@@ -64,7 +71,7 @@ public struct PublishedPort: Sendable, Hashable {
 }
 
 extension PublishedPort.Place {
-    /// An interface and a subnet count as different: which addresses an interface has is known on its node alone.
+    /// Treats an interface and a subnet as disjoint, because only the node knows the interface's addresses.
     fileprivate func overlaps(_ other: Self) -> Bool {
         switch (self, other) {
         case (.everywhere, _), (_, .everywhere): true
@@ -76,7 +83,7 @@ extension PublishedPort.Place {
 }
 
 extension Service {
-    /// The nodes that have a port of the service.
+    /// Returns the effective mode of one of the service's published ports.
     package func mode(of port: PublishedPort) -> PublishedPort.Mode {
         port.mode ?? (node == nil && !isGlobal ? .mesh : .host)
     }
@@ -85,26 +92,28 @@ extension Service {
 // MARK: Text
 
 extension PublishedPort: CustomStringConvertible {
-    /// A text that is no published port.
+    /// An error in the syntax of a published port.
     package struct ParseError: Error, Sendable, Hashable, CustomStringConvertible {
-        /// The message: the text, what is wrong with it, and the fix.
+        /// A message that quotes the input and explains how to fix it.
         package let description: String
     }
 
-    /// The most ports of a range that leads to other numbers: each of its ports needs rules of its own.
+    /// The maximum size of a range that maps to different container ports. Each such port needs its own rules.
     package static let maximumMoved = 100
-    /// The longest name of an interface (`IFNAMSIZ` of linux/if.h, without its zero byte).
+    /// The maximum length of an interface name: `IFNAMSIZ` in linux/if.h, minus the terminating NUL.
     private static let maximumInterfaceLength = 15
 
     /// Reads `[PLACE:]PORTS:CONTAINER-PORTS[/PROTOCOL]`, as in `8080:80`, `127.0.0.1:5432:5432`, `eth1:53:53/udp` and
     /// `9000-9010:9000-9010`.
     package static func parse(_ text: String) throws(ParseError) -> PublishedPort {
-        func error(_ problem: String) -> ParseError { ParseError(description: "\(quoted(text)) \(problem)") }
+        func error(_ problem: String) -> ParseError {
+            ParseError(description: "invalid port mapping \(quoted(text)): \(problem)")
+        }
         let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
         if parts.count == 1, range(parts[0]) != nil {
-            throw error("names no port of the nodes; write \(quoted("\(text):\(text)"))")
+            throw error("the node port is missing; write \(quoted("\(text):\(text)"))")
         }
-        let example = "is not a published port such as \"8080:80\", \"127.0.0.1:5432:5432\" or \"53:53/udp\""
+        let example = "use a form such as \"8080:80\", \"127.0.0.1:5432:5432\" or \"53:53/udp\""
         guard (2...3).contains(parts.count) else { throw error(example) }
         let last = parts[parts.count - 1].split(separator: "/", omittingEmptySubsequences: false).map(String.init)
         guard last.count <= 2, let ports = range(parts[parts.count - 2]), let inside = range(last[0]),
@@ -112,10 +121,10 @@ extension PublishedPort: CustomStringConvertible {
             let place = parts.count == 2 ? .everywhere : place(parts[0])
         else { throw error(example) }
         guard ports.count == inside.count else {
-            throw error("has \(ports.count) ports of the nodes and \(inside.count) of the container; make them equal")
+            throw error("the node and container ranges must be the same length, not \(ports.count) and \(inside.count)")
         }
         guard ports == inside || ports.count <= maximumMoved else {
-            throw error("has more than \(maximumMoved) ports; give them the same numbers in the container")
+            throw error("a range of more than \(maximumMoved) ports must use the same numbers in the container")
         }
         return PublishedPort(ports, to: inside.lowerBound, on: place, transport: transport)
     }
@@ -141,9 +150,9 @@ extension PublishedPort: CustomStringConvertible {
         return isName ? .interface(text) : nil
     }
 
-    /// The port as in an app file, without its mode: `127.0.0.1:5432:5432`.
+    /// The port in app file syntax, without the mode, such as `127.0.0.1:5432:5432`.
     public var description: String {
-        let last = containerPort + UInt16(ports.count - 1)
+        let last = UInt16(clamping: Int(containerPort) + ports.count - 1)
         let suffix = transport == .tcp ? "" : "/\(transport.rawValue)"
         return place.prefix + Self.text(ports) + ":" + Self.text(containerPort...last) + suffix
     }

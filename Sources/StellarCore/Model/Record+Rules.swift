@@ -1,39 +1,40 @@
-/// A record that the nameserver cannot serve.
+/// An error that describes an invalid DNS record.
 public struct RecordError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// The message: which record, and why.
+    /// A message that explains why the record is invalid.
     public let description: String
 
-    /// Creates an error.
     package init(_ description: String) {
         self.description = description
     }
 }
 
 extension Record {
-    /// The most bytes of a TXT record. It holds several strings of up to 255 bytes (RFC 1035, section 3.3); DKIM keys need two.
+    /// The maximum size of a TXT record's value, in bytes.
+    ///
+    /// A TXT record consists of strings of up to 255 bytes each (RFC 1035, section 3.3). DKIM keys need more than one.
     public static let maximumTextLength = 4096
 
-    /// Checks the name and the value of the record.
+    /// Validates the record's name and value.
     ///
-    /// - Throws: ``RecordError`` if the name is not a DNS name or the value does not fit the type.
+    /// - Throws: ``RecordError`` if the name is not a valid DNS name, or the value is not valid for the record's type.
     public func validate() throws(RecordError) {
-        // A wildcard stands for all names below the rest (RFC 4592).
+        // The name may start with a wildcard label (RFC 4592).
         guard Self.isName(name.hasPrefix("*.") ? String(name.dropFirst(2)) : name) else {
-            throw RecordError("the name \(quoted(name)) is not a DNS name such as \"www.example.stellar\"")
+            throw RecordError("invalid record name \(quoted(name)): use a DNS name such as \"www.example.stellar\"")
         }
         switch type {
         case .a:
             guard IPv4Address(value) != nil else {
-                throw RecordError("the value \(quoted(value)) of the A record \(name) is not an IPv4 address")
+                throw RecordError("invalid value \(quoted(value)) for A record \(name): use an IPv4 address")
             }
         case .aaaa:
             guard Self.isIPv6(value) else {
-                throw RecordError("the value \(quoted(value)) of the AAAA record \(name) is not an IPv6 address")
+                throw RecordError("invalid value \(quoted(value)) for AAAA record \(name): use an IPv6 address")
             }
         case .caa:
             guard Self.isAuthorization(value) else {
                 throw RecordError(
-                    "the value \(quoted(value)) of the CAA record \(name) is not such as '0 issue \"letsencrypt.org\"'"
+                    "invalid value \(quoted(value)) for CAA record \(name): use the form '0 issue \"letsencrypt.org\"'"
                 )
             }
         case .mx:
@@ -42,12 +43,12 @@ extension Record {
                 Self.isName(String(parts[parts.count - 1]))
             else {
                 throw RecordError(
-                    "the value \(quoted(value)) of the MX record \(name) is not a host such as \"10 mail.stellar\""
+                    "invalid value \(quoted(value)) for MX record \(name): use the form \"10 mail.stellar\""
                 )
             }
         case .cname, .srv:
             guard Self.isName(value) else {
-                throw RecordError("the value \(quoted(value)) of the \(type.rawValue) record \(name) is not a DNS name")
+                throw RecordError("invalid value \(quoted(value)) for \(type.rawValue) record \(name): use a DNS name")
             }
         case .txt:
             guard value.utf8.count <= Self.maximumTextLength else {
@@ -58,7 +59,7 @@ extension Record {
         }
     }
 
-    /// Whether a text is an address in the form of RFC 4291, section 2.2.
+    /// Returns whether `text` is an IPv6 address (RFC 4291, section 2.2).
     private static func isIPv6(_ text: String) -> Bool {
         let halves = text.split(separator: "::", omittingEmptySubsequences: false).map(String.init)
         guard halves.count <= 2 else { return false }
@@ -79,15 +80,14 @@ extension Record {
         return halves.count == 2 ? groups < 8 : groups == 8
     }
 
-    /// Whether a text is flags, tag and value of a CAA record (RFC 8659, section 4.1).
+    /// Returns whether `text` holds the flags, tag and value of a CAA record (RFC 8659, section 4.1).
     private static func isAuthorization(_ text: String) -> Bool {
         let parts = text.split(separator: " ", maxSplits: 2)
         return parts.count == 3 && UInt8(parts[0]) != nil && (1...15).contains(parts[1].count)
             && parts[1].allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber) }
     }
 
-    /// Whether a text is a DNS name within the limits of RFC 1035. A final dot is allowed, and so is `_` anywhere in a
-    /// label (RFC 2782).
+    /// Returns whether `name` is a valid DNS name (RFC 1035). A trailing dot and underscores (RFC 2782) are allowed.
     private static func isName(_ name: String) -> Bool {
         let name = name.hasSuffix(".") ? String(name.dropLast()) : name
         let plain = name.split(separator: ".", omittingEmptySubsequences: false).map { label in

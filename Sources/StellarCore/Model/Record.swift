@@ -1,42 +1,42 @@
-/// A DNS record of the cluster's nameserver.
+/// A DNS record served by the cluster's nameserver.
 public struct Record: Sendable, Hashable, Codable {
-    /// A record type that the nameserver serves. Raw values are the usual names.
+    /// A supported DNS record type. The raw values are the standard type names.
     public enum Kind: String, Sendable, Hashable, Codable, CaseIterable {
         /// An IPv4 address (RFC 1035).
         case a = "A"
-        /// Another name (RFC 1035).
+        /// An alias for another name (RFC 1035).
         case cname = "CNAME"
-        /// A mail host (RFC 1035).
+        /// A mail exchanger (RFC 1035).
         case mx = "MX"
-        /// A text (RFC 1035).
+        /// Arbitrary text (RFC 1035).
         case txt = "TXT"
-        /// A service's port (RFC 2782); see ``Record/options``.
+        /// The location of a service (RFC 2782). See ``Record/options``.
         case srv = "SRV"
         /// An IPv6 address (RFC 3596).
         case aaaa = "AAAA"
-        /// Which authorities may issue certificates (RFC 8659).
+        /// A certificate authority that may issue certificates for the name (RFC 8659).
         case caa = "CAA"
 
-        /// The type with this name, in any case; nil for a type that the nameserver does not serve.
+        /// Creates a type from its case-insensitive name. Returns `nil` if the type is not supported.
         public init?(name: String) {
             self.init(rawValue: name.uppercased())
         }
     }
 
-    /// The fields of an SRV record beside its target (RFC 2782).
+    /// The fields of an SRV record other than its target (RFC 2782).
     public struct SRVOptions: Sendable, Hashable, Codable, CustomStringConvertible {
-        /// The service, without its underscore.
+        /// The service name, without the leading underscore.
         public var service: String
-        /// `tcp`, `udp` or `http`, without its underscore.
+        /// The protocol, without the leading underscore: `tcp`, `udp` or `http`.
         public var `protocol`: String
-        /// The priority: clients try lower numbers first.
+        /// The target's priority. Clients try lower values first.
         public var priority: UInt16
-        /// The weight: the share of clients among targets with the same priority.
+        /// The target's relative weight among targets of the same priority.
         public var weight: UInt16
-        /// The port of the service.
+        /// The service's port on the target.
         public var port: UInt16
 
-        /// Creates the fields.
+        /// Creates the options of an SRV record.
         public init(service: String, protocol: String, priority: UInt16 = 0, weight: UInt16 = 0, port: UInt16) {
             self.service = service
             self.protocol = `protocol`
@@ -51,19 +51,25 @@ public struct Record: Sendable, Hashable, Codable {
         }
     }
 
-    /// The type.
+    /// The record type.
     public var type: Kind
-    /// The owner name, without a final dot, e.g. `example.redis.0.stellar`.
+    /// The record's name without a trailing dot, such as `example.redis.0.stellar`. It may start with the wildcard
+    /// `*.`.
     public var name: String
-    /// The value: an address, a name or a text. For SRV it is the target, for MX the host, after its preference where that is
-    /// not 0 (`10 mail.stellar`), for CAA `0 issue "letsencrypt.org"`.
+    /// The record's data, in a format that depends on ``type``.
+    ///
+    /// - A and AAAA: an IP address.
+    /// - CNAME and SRV: the target's DNS name.
+    /// - MX: an optional preference and a host name, such as `10 mail.stellar`. The default preference is 0.
+    /// - TXT: text of up to ``maximumTextLength`` bytes.
+    /// - CAA: flags, tag and value, such as `0 issue "letsencrypt.org"`.
     public var value: String
-    /// The other fields of an SRV record; nil for other types.
+    /// The remaining fields of an SRV record, or `nil` for other types.
     public var options: SRVOptions?
-    /// For how many seconds clients may keep the record; 0 is not at all.
+    /// How long clients may cache the record, in seconds. 0 disables caching.
     public var timeToLive: UInt32
 
-    /// Creates a record without checking it; ``validate()`` checks it.
+    /// Creates a record. Call ``validate()`` to check it.
     public init(type: Kind, name: String, value: String, options: SRVOptions? = nil, timeToLive: UInt32 = 0) {
         self.type = type
         self.name = name

@@ -1,30 +1,34 @@
-/// Upper limits of what one container may use; nil is no limit.
+/// Resource limits for each replica of a service. A `nil` limit means unlimited.
+///
+/// ``Placement`` also treats the CPU and memory limits as reservations.
 public struct Resources: Sendable, Hashable {
-    /// CPUs in thousandths: 500 is half a CPU, 2000 is two.
+    /// The CPU limit in thousandths of a CPU, from ``minimumCPUMillis`` to ``maximumCPUMillis``. 500 is half a CPU.
     public var cpuMillis: UInt64?
-    /// Memory in bytes, swap included.
+    /// The memory limit in bytes, including swap, from ``minimumMemory`` to ``maximumMemory``.
     public var memory: UInt64?
-    /// The number of processes and threads.
+    /// The maximum number of processes and threads, from 1 to ``maximumPids``.
     public var pids: UInt64?
-    /// The higher, the earlier the kernel ends the container when the node's memory runs out: -1000 to 1000 (proc(5),
-    /// `oom_score_adj`); nil is 0.
+    /// The out-of-memory score adjustment, from -1000 to 1000. `nil` means 0.
+    ///
+    /// When the node runs out of memory, the kernel kills processes with higher scores first. Negative values require
+    /// the admin role. See `oom_score_adj` in proc(5).
     public var outOfMemoryScore: Int?
 
-    /// Creates limits.
+    /// Creates resource limits. Omitted limits are unlimited.
     public init(cpuMillis: UInt64? = nil, memory: UInt64? = nil, pids: UInt64? = nil) {
         self.cpuMillis = cpuMillis
         self.memory = memory
         self.pids = pids
     }
 
-    /// The smallest CPU limit: runc refuses a CFS quota below 1 ms, a hundredth of the period of 100 ms.
+    /// The minimum CPU limit: 0.01 CPUs. runc rejects a CFS quota below 1 ms per 100 ms period.
     public static let minimumCPUMillis: UInt64 = 10
-    /// The largest CPU limit: Linux supports 8192 CPUs (NR_CPUS), so a larger number is a mistake in the unit.
+    /// The maximum CPU limit: 8192 CPUs, the most that Linux supports (`NR_CPUS`).
     public static let maximumCPUMillis: UInt64 = 8_192_000
-    /// The smallest memory limit: runc's own start needs about this much, and a smaller limit kills the container.
+    /// The minimum memory limit: 6 MiB. runc needs about this much to start a container.
     public static let minimumMemory: UInt64 = 6 << 20
-    /// The largest memory limit: the kernel stores it in a signed number.
+    /// The maximum memory limit, in bytes. The kernel stores the limit as a signed 64-bit integer.
     public static let maximumMemory = UInt64(Int64.max)
-    /// The largest limit of processes and threads: the kernel's PID_MAX_LIMIT on 64-bit machines.
+    /// The maximum value of ``pids``: the kernel's `PID_MAX_LIMIT` on 64-bit systems.
     public static let maximumPids: UInt64 = 4_194_304
 }

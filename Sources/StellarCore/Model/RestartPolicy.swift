@@ -1,30 +1,34 @@
-/// What happens when the process of a container exits. ``RestartTracker`` applies it.
+/// Controls whether and when a replica is restarted after its process exits.
+///
+/// ``RestartTracker`` applies the policy.
 public struct RestartPolicy: Sendable, Hashable {
-    /// Which exits cause a restart. Raw values are the words of app files.
+    /// The exits that cause a restart. The raw values are those used in app files.
     public enum Condition: String, Sendable, Hashable, CaseIterable {
-        /// Every exit.
+        /// Restart after every exit.
         case always
-        /// An exit with a status other than 0, or by a signal.
+        /// Restart if the process exits with a nonzero status or is killed by a signal.
         case onFailure = "on-failure"
-        /// No exit.
+        /// Never restart.
         case never
     }
 
-    /// Which exits cause a restart.
+    /// The exits that cause a restart.
     public var condition: Condition
-    /// The most restarts in a row without a stable run between them; nil is no limit.
+    /// The maximum number of consecutive restarts, from 1 to 1,000,000. `nil` means no limit.
+    ///
+    /// A stable run resets the count. See ``RestartTracker``.
     public var maxRetries: Int?
-    /// The wait before the first restart, 100 ms to 24 h. It doubles with each further restart.
+    /// The delay before the first restart, from 100 ms to 24 hours. It doubles with each consecutive restart.
     public var delay: Duration
-    /// The longest wait, 100 ms to 24 h.
+    /// The maximum delay between restarts, from 100 ms to 24 hours. It must not be shorter than ``delay``.
     public var maxDelay: Duration
 
-    /// The default of ``delay``: a single crash is hardly noticed.
+    /// The default for ``delay``: 1 second.
     public static let defaultDelay = Duration.seconds(1)
-    /// The default of ``maxDelay``: a container that cannot start costs little, and a repair takes effect soon.
+    /// The default for ``maxDelay``: 1 minute. This keeps a crash loop cheap, while a fix still takes effect soon.
     public static let defaultMaxDelay = Duration.seconds(60)
 
-    /// Creates a policy.
+    /// Creates a restart policy. The defaults are the same as ``always``.
     public init(
         condition: Condition = .always,
         maxRetries: Int? = nil,
@@ -37,10 +41,10 @@ public struct RestartPolicy: Sendable, Hashable {
         self.maxDelay = maxDelay
     }
 
-    /// A restart after every exit: the default, and `"restart": true` in an app file.
+    /// Restarts after every exit. This is the default, and `"restart": true` in an app file.
     public static let always = RestartPolicy()
-    /// A restart after a failure: `"restart": "on-failure"`.
+    /// Restarts only after a failure. In an app file, this is `"restart": "on-failure"`.
     public static let onFailure = RestartPolicy(condition: .onFailure)
-    /// No restart: `"restart": false`.
+    /// Never restarts. In an app file, this is `"restart": false`.
     public static let never = RestartPolicy(condition: .never)
 }

@@ -1,8 +1,10 @@
-/// Which of two replicas stays when a lost node is back. The other one stays if only that works. Raw values are the words of app
-/// files.
+/// Selects which replica to keep when a node comes back after its replicas were rescheduled.
+///
+/// If only one of the two replicas is working, that one is kept regardless of the policy. The raw values are those used
+/// in app files.
 public enum ReturnPolicy: String, Sendable, Hashable, CaseIterable {
-    /// The one of the node that is back: it may have files or a warm cache, and the nodes have equal loads again.
+    /// Keep the replica on the returning node. It may have local files or a warm cache, and this rebalances the load.
     case keepOriginal = "keep_original"
-    /// The one that took its place: its clients keep their connections.
+    /// Keep the replacement, so that its clients keep their connections.
     case keepReplacement = "keep_replacement"
 }

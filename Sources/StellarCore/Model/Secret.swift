@@ -1,15 +1,21 @@
-/// The names and limits of secrets, and the `secret://NAME` references in environment variables.
+/// The naming rules and limits for secrets.
+///
+/// A service uses a secret as a ``SecretFile``, or as `secret://NAME` in the value of an environment variable.
 public enum Secret {
-    /// The most bytes of a value. The kernel limits one environment variable to 128 KiB (execve(2)).
+    /// The maximum size of a secret's value: 64 KiB. The kernel limits an environment variable to 128 KiB (execve(2)).
     public static let maximumSize = 64 * 1024
-    /// The most secrets of one app.
+    /// The maximum number of secrets in an app.
     public static let maximumCount = 100
-    /// The most characters of a name.
+    /// The maximum length of a secret's name, in characters.
     public static let maximumNameLength = 64
 
     static let scheme = "secret://"
 
-    /// Why a name is invalid; nil if it is valid.
+    /// Validates a secret's name.
+    ///
+    /// A name has 1 to ``maximumNameLength`` ASCII letters, digits, `_`, `-` and `.`, and does not end with `.`.
+    ///
+    /// - Returns: An error message, or `nil` if the name is valid.
     public static func problem(withName name: String) -> String? {
         let bytes = name.utf8
         if (1...maximumNameLength).contains(bytes.count), bytes.allSatisfy(isNameByte), bytes.last != dot { return nil }
@@ -17,7 +23,7 @@ public enum Secret {
             + "and \".\", and do not end with \".\""
     }
 
-    /// The names of the secrets that a text refers to, in order.
+    /// Returns the names of the secrets that `text` refers to, in order.
     package static func references(in text: String) -> [String] {
         var names: [String] = []
         _ = expand(text) { name in
@@ -46,7 +52,7 @@ public enum Secret {
         return result
     }
 
-    /// A value of one line without its line ending, which `echo` and editors add. Other values are unchanged.
+    /// Strips the line ending that `echo` and editors add to a single-line value. Other values are returned unchanged.
     package static func withoutLineEnding(_ value: [UInt8]) -> [UInt8] {
         guard value.firstIndex(of: 0x0A) == value.count - 1 else { return value }
         return value.dropLast(value.suffix(2) == [0x0D, 0x0A] ? 2 : 1)
@@ -64,23 +70,24 @@ public enum Secret {
 public enum SecretSource: Sendable, Hashable {
     /// The cluster generates a value if the secret has none.
     case generate
-    /// A file that the client reads and uploads. The daemon refuses this source.
+    /// The client reads the value from a file and uploads it. The daemon rejects an app that still has this source.
     case file(String)
-    /// An environment variable that the client reads and uploads. The daemon refuses this source.
+    /// The client reads the value from an environment variable and uploads it. The daemon rejects an app that still has
+    /// this source.
     case environment(String)
 }
 
-/// A secret that a container gets as a read-only file.
+/// A secret that is mounted into a container as a read-only file.
 public struct SecretFile: Sendable, Hashable {
     /// The name of the secret within the app.
     public var name: String
     /// The absolute path in the container.
     public var destination: String
-    /// The permission bits.
+    /// The file's permission bits, up to `0o777`. The default is `0o444`.
     public var mode: UInt32 = 0o444
-    /// The file's owner in the container.
+    /// The user ID of the file's owner in the container. The default is root.
     public var uid: UInt32 = 0
-    /// The file's group in the container.
+    /// The file's group ID in the container. The default is root.
     public var gid: UInt32 = 0
 
     /// Creates a file at `/run/secrets/NAME` that every user of the container can read.

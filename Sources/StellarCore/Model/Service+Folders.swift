@@ -2,10 +2,10 @@ extension Service {
     /// The mounted host paths that other nodes may not have. They pin each replica to its node.
     package var pinningPaths: Set<String> { Set(mounts.filter(\.pinsReplica).map(\.source)) }
 
-    /// The host directories and files in which the service can store data.
+    /// The host paths that the service bind-mounts with write access, and in which it can therefore store data.
     public var writableFolders: Set<String> { Set(mounts.filter { $0.pinsReplica && !$0.isReadOnly }.map(\.source)) }
 
-    /// Whether replicas have data on their nodes: they start again where they were.
+    /// Whether the service stores data on its nodes, in volumes or in ``writableFolders``.
     public var hasDataOnNodes: Bool { !volumes.isEmpty || !writableFolders.isEmpty }
 
     /// Whether two services of one app share a volume, or write to overlapping directories of a node.

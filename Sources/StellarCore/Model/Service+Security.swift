@@ -1,19 +1,20 @@
 extension Service {
-    /// What the containers of a service may do with the API. Raw values are the words of app files.
+    /// The role with which a service's replicas may call the API. The raw values are those used in app files.
     public enum APIRole: String, Sendable, Hashable, CaseIterable {
-        /// Read, except secrets.
+        /// Read-only access, excluding secrets.
         case view
-        /// Also change apps.
+        /// The access of ``view``, plus permission to change apps.
         case deploy
-        /// Everything that a person can do.
+        /// Full access, as for a cluster administrator.
         case admin
     }
 
-    /// Whose users a container has (user_namespaces(7)). Raw values are the words of app files.
+    /// The user namespace of a service's containers. See user_namespaces(7). The raw values are those used in app
+    /// files.
     public enum UserNamespace: String, Sendable, Hashable, CaseIterable {
-        /// The node's: root in the container is root of the node, with fewer capabilities.
+        /// Use the node's user namespace. Root in the container is root on the node, with fewer capabilities.
         case host
-        /// Users of its app, which have no rights on the node.
+        /// Map the container's users to a per-app range of unprivileged IDs on the node.
         case auto
     }
 }

@@ -1,25 +1,32 @@
-/// One service of an app: an image, how to run it, and the number of replicas.
+/// A container image, the settings to run it with, and the number of replicas to run.
+///
+/// Every service belongs to an ``App``. Each stored property corresponds to a field of the app file, as described in
+/// `Docs/Reference/AppFile.md`. Lists have at most ``AppFile/maximumListLength`` entries.
 public struct Service: Sendable, Hashable {
     // Every stored property needs a row in Fields/ServiceField+Table.swift.
 
-    /// The name within the app: a DNS label (see ``Name``).
+    /// The service's name: a lowercase DNS label (see ``Name``) that is unique within the app.
     public var name: String
-    /// The image reference. ``AppFile`` gives it in its full form, e.g. `docker.io/library/redis:alpine`.
+    /// The image reference. Parsing or ``App/validated()`` expands it to its full form, such as
+    /// `docker.io/library/redis:alpine`.
     public var image: String
     /// How `sctl deploy` builds the image. `sctl` removes this from the spec that it sends.
     public var build: ImageBuild?
-    /// When to ask the registry which image the tag names. By default at each create; without an answer, a node's image
-    /// of that name counts.
+    /// Controls when a deploy resolves the image's tag.
+    ///
+    /// If `nil`, every deploy asks the registry, and falls back to a node's image of the same name if the registry does
+    /// not respond.
     public var pullPolicy: PullPolicy?
-    /// The containerd runtime, e.g. `io.containerd.runc.v2`.
+    /// The containerd runtime, such as `io.containerd.runc.v2`. An absolute path is also valid, but requires the admin
+    /// role.
     public var runtime: String
-    /// The containerd snapshotter, e.g. `overlayfs`.
+    /// The containerd snapshotter, such as `overlayfs`.
     public var snapshotter: String
-    /// The id of the node that must run every replica; nil leaves the choice to ``Placement``.
+    /// The ID of the node that must run every replica. If `nil`, ``Placement`` chooses the nodes.
     public var node: String?
-    /// The process of each container.
+    /// The command, user and environment of each replica.
     public var process: Process
-    /// Labels of each container. Keys under `stellar.io/` and `containerd.io/` are reserved for the daemon.
+    /// The labels of each container. Keys that start with `stellar.io/` or `containerd.io/` are reserved.
     public var labels: Labels
     /// The network that the containers use.
     public var networkMode: NetworkMode
@@ -29,77 +36,88 @@ public struct Service: Sendable, Hashable {
     public var volumes: [Volume] = []
     /// The files and small directories that are deployed with the app.
     public var files: [ServiceFile] = []
-    /// Keeps copies of the service's volumes on other nodes; nil keeps none.
+    /// The policy for standby copies of the service's volumes on other nodes. If `nil`, no copies are kept.
     public var standby: StandbyPolicy?
-    /// Ports that the nameserver announces.
+    /// The ports that are published in DNS and, for HTTP, served by the proxy.
     public var endpoints: [Endpoint]
-    /// Ports of the nodes that lead to the replicas.
+    /// The ports that are published on the nodes and forwarded to the replicas.
     public var ports: [PublishedPort] = []
-    /// The number of containers, 0 to ``AppFile/maximumReplicas``. Of a global service, the nodes decide.
+    /// The number of replicas, from 0 to ``AppFile/maximumReplicas``. For a global service, it follows the number of
+    /// nodes.
     public var replicas: Int
-    /// Whether each node that may run the service has one replica, also nodes that join later.
+    /// Whether the service runs one replica on every eligible node, including nodes that join later.
     public var isGlobal = false
-    /// How long a node is gone before other nodes run its replicas; zero is never.
+    /// How long a node must be gone before its replicas are rescheduled, up to 24 hours. Zero disables rescheduling.
     public var lostAfter = Service.defaultLostAfter
-    /// Which of two replicas stays when a lost node is back.
+    /// Selects which replica to keep when a node comes back after its replicas were rescheduled.
     public var onReturn = ReturnPolicy.keepOriginal
-    /// Whether each replica runs on one node at most, also where nodes cannot reach each other: it runs only where most nodes of the
-    /// cluster are.
+    /// Whether each replica runs on at most one node, even during a network partition.
+    ///
+    /// Such a replica runs only on the side of a partition that has a majority of the nodes. In an app file, this is
+    /// `"availability": "once"`.
     public var runsOnce = false
-    /// Which nodes may run the replicas; nil is any node.
+    /// The constraints on where replicas run. If `nil`, every node is eligible.
     public var placementPreference: PlacementPreference?
-    /// What happens when the process exits.
+    /// The policy for restarting a replica whose process exits.
     public var restart: RestartPolicy
-    /// Upper limits of what each container may use.
+    /// The resource limits of each replica.
     public var resources: Resources
     /// The health check. If nil, the image's check is used. If the image has none, a replica with a TCP port is ready once the
     /// port accepts connections.
     public var healthCheck: HealthCheck?
-    /// How the replicas change to a new form of the service.
+    /// The settings for rolling updates.
     public var update = UpdatePolicy()
     /// Whether the root file system is read-only.
     public var readOnly: Bool
     /// Changes to the default set of capabilities.
     public var capabilities: Capabilities
-    /// Whether the containers get all capabilities, all devices and no seccomp filter: as powerful as root on the node.
+    /// Whether the containers get all capabilities, all devices and no seccomp filter.
+    ///
+    /// This is equivalent to root access on the node, and requires the admin role.
     public var privileged: Bool
-    /// The role with which its containers may use the API, through a socket of their own; nil gives them none.
+    /// The role with which the replicas may call the API through a dedicated socket. If `nil`, they have no access.
+    ///
+    /// Setting any role requires the admin role, and an app name of at most 28 characters.
     public var api: APIRole?
-    /// Whether other apps reach only its ``endpoints`` and ``ports``.
+    /// Whether other apps can connect only to the service's ``endpoints`` and ``ports``.
     public var isIsolated = false
-    /// Whether the users of its containers are those of the node.
+    /// The user namespace of the containers.
     public var userNamespace = UserNamespace.host
-    /// The signal that asks the process to end: a name (`SIGQUIT`) or a number; nil is the image's, or SIGTERM.
+    /// The signal that asks the process to exit, as a name such as `SIGQUIT` or a number. See signal(7).
+    ///
+    /// If `nil`, the image's stop signal is used, or `SIGTERM` if it has none.
     public var stopSignal: String?
-    /// The time from the stop signal to SIGKILL, up to 1 h.
+    /// The time between the stop signal and `SIGKILL`, up to 1 hour.
     public var stopGracePeriod: Duration
-    /// How long the requests of the proxy may take to end, before a replica gets its stop signal.
+    /// How long to wait for proxied requests to finish before sending the stop signal, up to ``maximumDrainTimeout``.
     public var drainTimeout = Service.defaultDrainTimeout
-    /// The host name; nil is the container's id.
+    /// The container's host name, up to 64 characters. If `nil`, the replica's ``ContainerID`` is used.
     public var hostname: String?
-    /// Additional lines of /etc/hosts.
+    /// Additional entries for the container's `/etc/hosts`.
     public var extraHosts: [HostEntry] = []
-    /// Limits of the process, in the order of their names.
+    /// The resource limits of the process. Parsing sorts them by name.
     public var ulimits: [ProcessLimit] = []
-    /// Kernel parameters of the container's namespaces, by name: `net.core.somaxconn`.
+    /// Namespaced kernel parameters, by name, such as `net.core.somaxconn`.
+    ///
+    /// Only `net.*`, `kernel.shm*`, `kernel.msg*`, `kernel.sem` and `fs.mqueue.*` are allowed.
     public var sysctls: [String: String] = [:]
-    /// How much of its output is kept.
+    /// The limits on each replica's log files.
     public var logging = LogLimits()
-    /// The size of /dev/shm in bytes; nil is 64 MiB.
+    /// The size of `/dev/shm`, in bytes. `nil` means 64 MiB.
     public var sharedMemory: UInt64?
-    /// Whether an init process starts the program, passes signals on to it and reaps orphans.
+    /// Whether to run the command under an init process that forwards signals and reaps orphaned processes.
     public var hasInit = false
-    /// Devices of the node.
+    /// The host devices that are available in the containers.
     public var devices: [Device] = []
     /// The services that a deploy waits for before it starts or updates this one, by name.
     public var dependsOn: [String: DependencyCondition] = [:]
-    /// Commands that must succeed, in order, before a new revision of the service starts.
+    /// The commands that must succeed, in order, before a new version of the service starts.
     public var preStart: [PreStartStep] = []
-    /// Makes the service a job; nil for a service that keeps running.
+    /// The job settings, or `nil` for a long-running service.
     public var job: JobPolicy?
     /// Whether the process gets a terminal.
     public var hasTerminal = false
-    /// Whether the process's standard input stays open, instead of being at its end.
+    /// Whether the process's standard input stays open. If `false`, reading it returns end of file.
     public var keepsInputOpen = false
     /// The addresses of the DNS servers for names outside the cluster. If empty, the node's servers are used.
     public var dnsServers: [String] = []
@@ -107,9 +125,10 @@ public struct Service: Sendable, Hashable {
     public var dnsSearchDomains: [String] = []
     /// Additional groups of the process: numbers, or names from the image's /etc/group.
     public var additionalGroups: [String] = []
-    /// Whether setuid programs and file capabilities are prevented from granting privileges.
+    /// Whether setuid binaries and file capabilities are prevented from granting privileges. See `PR_SET_NO_NEW_PRIVS`
+    /// in prctl(2).
     public var noNewPrivileges = false
-    /// Additional DNS names of the service, for containers of the same app. Case does not matter.
+    /// Additional, case-insensitive DNS names by which replicas of the same app can reach the service.
     public var aliases: [String] = []
 
     /// Whether the containers have a network other than loopback. Setting it to true selects the cluster's network.
@@ -117,30 +136,30 @@ public struct Service: Sendable, Hashable {
         get { networkMode != .disabled }
         set { networkMode = newValue ? .cluster : .disabled }
     }
-    /// The secrets that the containers get as files.
+    /// The secrets that are mounted into the containers as files.
     public var secrets: [SecretFile] = []
     /// The version of each secret that the service uses, by name. The cluster sets this in each deploy.
     public var secretVersions: [String: String] = [:]
 
-    /// The default of ``runtime``, which every containerd since 1.3 has. containerd 2 no longer has the original's
-    /// `io.containerd.runc.v1`.
+    /// The default for ``runtime``. It is available in containerd 1.3 and later.
     public static let defaultRuntime = "io.containerd.runc.v2"
-    /// The default of ``snapshotter``.
+    /// The default for ``snapshotter``.
     public static let defaultSnapshotter = "overlayfs"
-    /// The default of ``stopGracePeriod``, as in the original: its clients wait 10 s for a delete.
+    /// The default for ``stopGracePeriod``: 5 seconds. Clients of the original Stellar wait only 10 seconds for a
+    /// delete.
     public static let defaultStopGracePeriod = Duration.seconds(5)
 
-    /// The default of ``drainTimeout``.
+    /// The default for ``drainTimeout``: 10 seconds.
     public static let defaultDrainTimeout = Duration.seconds(10)
-    /// The longest ``drainTimeout``: a command waits as long for each replica.
+    /// The maximum ``drainTimeout``: 10 minutes. A command may wait this long for each replica.
     public static let maximumDrainTimeout = Duration.seconds(600)
 
-    /// The default of ``lostAfter``: longer than a daemon or a small machine needs to start again.
+    /// The default for ``lostAfter``: 30 seconds, which is enough for a daemon or a small machine to restart.
     public static let defaultLostAfter = Duration.seconds(30)
 
-    /// Creates a service with the defaults of the app file, without checking it; ``App/validate()`` checks it.
+    /// Creates a service with the same defaults as an app file.
     ///
-    /// The rarer options have no parameter; set them afterwards.
+    /// Set the less common properties after initialization, and call ``App/validate()`` to check the values.
     public init(
         name: String,
         image: String,

@@ -2,7 +2,8 @@
 public struct ServiceFile: Sendable, Hashable {
     /// The source of the file's content.
     public enum Content: Sendable, Hashable {
-        /// A path on the client. `sctl deploy` uploads it and replaces it with a ``digest(_:)``; the daemon refuses it.
+        /// A path on the client. `sctl deploy` uploads it and replaces it with a ``digest(_:)``. The daemon rejects
+        /// this case.
         case source(String)
         /// The text of a file, which is stored in the app's spec.
         case text(String)
@@ -14,13 +15,14 @@ public struct ServiceFile: Sendable, Hashable {
     public var content: Content
     /// The absolute path in the container.
     public var destination: String
-    /// Whether the container cannot change its copy.
+    /// Whether the container's copy is read-only.
     public var readOnly = false
-    /// The permissions of the file, or of each file in a directory, up to 0o777. nil keeps those of the source.
+    /// The permission bits of the file, or of each file in a directory, up to `0o777`. If `nil`, the source's
+    /// permissions are kept.
     public var mode: UInt16?
-    /// The owner in the container; nil is the user of the container's process.
+    /// The user ID of the owner in the container. If `nil`, the process's user is used.
     public var uid: UInt32?
-    /// The group in the container; nil is the group of the container's process.
+    /// The group ID in the container. If `nil`, the process's group is used.
     public var gid: UInt32?
 
     /// Creates a writable file with the default owner and permissions.

@@ -1,37 +1,44 @@
-/// How the replicas of a service change to a new form of it: some at a time, so that the others go on working.
+/// The settings for a rolling update, which replaces a service's replicas in batches while the rest keep running.
 public struct UpdatePolicy: Sendable, Hashable {
-    /// What happens first when a replica changes. Raw values are the words of app files.
+    /// The order in which a replica and its replacement stop and start. The raw values are those used in app files.
     public enum Order: String, Sendable, Hashable, CaseIterable {
-        /// A new replica works before an old one stops.
+        /// Start the new replica, and stop the old one once the new one is ready.
         case startFirst = "start_first"
-        /// An old replica stops before its successor starts.
+        /// Stop the old replica before starting the new one.
         case stopFirst = "stop_first"
     }
 
-    /// What follows when a new replica does not work. Raw values are the words of app files.
+    /// The action to take when a new replica fails. The raw values are those used in app files.
     public enum FailureAction: String, Sendable, Hashable, CaseIterable {
-        /// All replicas get the form from before again.
+        /// Roll all replicas back to the previous version.
         case rollback
-        /// Everything stays as it is, until a person decides.
+        /// Pause the update until an operator resumes it or rolls it back.
         case pause
-        /// The other replicas change all the same.
+        /// Continue to update the remaining replicas.
         case proceed = "continue"
     }
 
-    /// The most replicas that change at the same time, 1 to ``AppFile/maximumReplicas``.
+    /// The maximum number of replicas in a batch, from 1 to ``AppFile/maximumReplicas``. The default is 1.
     public var maxParallel = 1
-    /// nil is ``Order/startFirst``, or ``Order/stopFirst`` for a service with data on its nodes
-    /// (``Service/hasDataOnNodes``): most programs cannot share their files with a second process.
+    /// The update order, or `nil` to choose one automatically.
+    ///
+    /// The default is ``Order/startFirst``. It is ``Order/stopFirst`` if ``Service/hasDataOnNodes`` is `true`, because
+    /// most software cannot share its files with a second process. Global services, services with volumes or on the
+    /// host network, and services with ``Service/runsOnce`` always stop first.
     public var order: Order?
-    /// How long a new replica must run before a rollout continues, up to 24 h. If nil, a rollout continues as soon as the
-    /// replica's check passes, or after ``defaultMinHealthyTime`` if it has no check.
+    /// How long a new replica must run before the update continues, up to 24 hours.
+    ///
+    /// If `nil`, the update continues as soon as the replica's check passes, or after ``defaultMinHealthyTime`` if it
+    /// has no check.
     public var minHealthyTime: Duration?
-    /// The longest time in which no further replica comes to work, 1 s to 24 h. The default is that of Nomad and Kubernetes.
+    /// How long the update may go without another replica becoming ready, from 1 second to 24 hours.
+    ///
+    /// The default is 10 minutes, as in Nomad and Kubernetes.
     public var progressDeadline = Duration.seconds(600)
-    /// What follows when a new replica does not work.
+    /// The action to take when a new replica fails. The default is to roll back.
     public var onFailure = FailureAction.rollback
 
-    /// The default of ``minHealthyTime`` for a replica that has neither a health check nor a TCP port.
+    /// The default for ``minHealthyTime`` if a replica has neither a health check nor a TCP port: 5 seconds.
     public static let defaultMinHealthyTime = Duration.seconds(5)
 
     /// Creates the default policy.

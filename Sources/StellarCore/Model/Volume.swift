@@ -1,16 +1,17 @@
-/// A volume, as one service mounts it. A volume is a directory on one node that outlives containers.
+/// A service's mount of a volume, which is a directory on one node that outlives containers.
 ///
 /// Replicas run on the node that has their volumes.
 public struct Volume: Sendable, Hashable {
     /// Whether a volume is shared by the app or belongs to one replica.
     public enum Scope: String, Sendable, Hashable, CaseIterable {
-        /// All replicas of all services in the app that use this name. They run on one node.
+        /// The volume is shared by every replica in the app that mounts this name. These replicas all run on one node.
         case app
-        /// Nobody: each replica has its own volume.
+        /// Each replica has its own volume.
         case replica
     }
 
-    /// A DNS label (see ``Name``). The name of a volume that an image declares starts with `_`, as in `_var_lib_mysql`.
+    /// The volume's name: a DNS label (see ``Name``). Volumes declared by an image start with `_`, as in
+    /// `_var_lib_mysql`.
     public var name: String
     /// The absolute path in the container.
     public var destination: String
@@ -18,10 +19,11 @@ public struct Volume: Sendable, Hashable {
     public var readOnly: Bool
     /// The directory in the volume to mount, such as `mysql/data`. Empty mounts the whole volume.
     public var subpath: String
-    /// nil means ``Scope/app``, but is not valid if several replicas of the service would write to the volume.
+    /// The volume's scope. `nil` means ``Scope/app``, but fails validation if several replicas of the service would
+    /// write to the volume.
     public var scope: Scope?
 
-    /// Creates a volume.
+    /// Creates a volume mount. ``App/validate()`` checks its values.
     public init(name: String, destination: String, readOnly: Bool = false, subpath: String = "", scope: Scope? = nil) {
         self.name = name
         self.destination = destination
@@ -33,23 +35,23 @@ public struct Volume: Sendable, Hashable {
     /// Whether the volume comes from the image's `VOLUME` instruction instead of the app file.
     public var isOfImage: Bool { name.hasPrefix("_") }
 
-    /// The volume that a replica of the service gets.
+    /// Returns the ID of the volume that the given replica mounts.
     public func id(for replica: ContainerID) -> VolumeID {
         scope == .replica ? VolumeID(replica: replica, name: name) : VolumeID(app: replica.app, name: name)
     }
 }
 
-/// How many copies of a service's volumes other nodes keep, and how often they are updated.
+/// The settings for standby copies of a service's volumes on other nodes.
 public struct StandbyPolicy: Sendable, Hashable {
     /// The number of other nodes that keep a copy, from 1 to ``maximumCopies``.
     public var copies: Int
-    /// The time between two updates of a copy, from 10 seconds to 7 days.
+    /// The interval between updates of a copy, from 10 seconds to 7 days.
     public var every: Duration
 
-    /// The limit for ``copies``.
+    /// The maximum value of ``copies``.
     public static let maximumCopies = 10
 
-    /// Creates a policy.
+    /// Creates a standby policy. The default is one copy, updated every 5 minutes.
     public init(copies: Int = 1, every: Duration = .seconds(300)) {
         self.copies = copies
         self.every = every
@@ -58,28 +60,28 @@ public struct StandbyPolicy: Sendable, Hashable {
 
 /// The full name of a volume: `APP.VOLUME`, or `APP.SERVICE.REPLICA.VOLUME` if it belongs to one replica.
 public struct VolumeID: Sendable, Hashable, LosslessStringConvertible {
-    /// The app.
+    /// The name of the app that owns the volume.
     public let app: String
-    /// The replica that has the volume to itself; nil if the app's services share it.
+    /// The replica that owns the volume, or `nil` if the volume is shared within the app.
     public let replica: ContainerID?
-    /// See ``Volume/name``.
+    /// The volume's name. See ``Volume/name``.
     public let name: String
 
-    /// Creates the name of a shared volume, without checking its parts.
+    /// Creates the ID of a shared volume. The arguments are not validated.
     public init(app: String, name: String) {
         self.app = app
         replica = nil
         self.name = name
     }
 
-    /// Creates the name of one replica's volume, without checking its parts.
+    /// Creates the ID of a per-replica volume. The arguments are not validated.
     public init(replica: ContainerID, name: String) {
         app = replica.app
         self.replica = replica
         self.name = name
     }
 
-    /// Parses either form; nil for any other text.
+    /// Parses `APP.VOLUME` or `APP.SERVICE.REPLICA.VOLUME`. Returns `nil` if the string is not a valid ID.
     public init?(_ description: String) {
         guard let dot = description.lastIndex(of: ".") else { return nil }
         let owner = String(description[..<dot])
@@ -93,10 +95,10 @@ public struct VolumeID: Sendable, Hashable, LosslessStringConvertible {
         }
     }
 
-    /// The name as text: `shop.data` or `shop.db.0.data`.
+    /// The ID as a string, such as `shop.data` or `shop.db.0.data`.
     public var description: String { "\(replica?.description ?? app).\(name)" }
 
-    /// See ``Volume/isOfImage``.
+    /// Whether the volume comes from the image's `VOLUME` instruction instead of the app file.
     public var isOfImage: Bool { name.hasPrefix("_") }
 }
 
@@ -111,12 +113,12 @@ extension VolumeID: Comparable {
 }
 
 extension VolumeID: Codable {
-    /// Decodes the text form.
+    /// Decodes an ID from a string. Throws `DecodingError` if the string is not a valid ID.
     public init(from decoder: any Decoder) throws {
         self = try decoder.value(of: "a volume name") { Self($0) }
     }
 
-    /// Encodes the text form.
+    /// Encodes the ID as its ``description``.
     public func encode(to encoder: any Encoder) throws {
         try description.encode(to: encoder)
     }
@@ -125,7 +127,7 @@ extension VolumeID: Codable {
 // MARK: Volumes that images declare
 
 extension Volume {
-    /// The most volumes that an image may declare. Real images have a few.
+    /// The maximum number of volumes that an image may declare.
     package static let maximumPerImage = 32
     /// Keeps the full name short enough for a directory name.
     private static let maximumImageNameLength = 150
@@ -176,7 +178,7 @@ extension Service {
 }
 
 extension App {
-    /// The services that mount a volume. For the volume of a replica, the service need not have that replica now.
+    /// Returns the services that mount a volume. The replica that owns a per-replica volume need not currently exist.
     package func services(using volume: VolumeID) -> [Service] {
         services.filter { service in
             let replica = ContainerID(app: name, service: service.name, replica: volume.replica?.replica ?? 0)

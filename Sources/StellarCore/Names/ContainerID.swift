@@ -1,28 +1,30 @@
-/// The id of one replica, `<app>.<service>.<replica>`.
+/// The ID of a replica, in the form `<app>.<service>.<replica>`.
 ///
-/// It is the id of the container in containerd, its host name, and the first part of its DNS name.
+/// It is also the container's ID in containerd, its default host name, and the first part of its DNS name.
 public struct ContainerID: Sendable, Hashable, LosslessStringConvertible {
     /// The app's name.
     public var app: String
     /// The service's name.
     public var service: String
-    /// The number of the replica, from 0.
+    /// The replica's number, starting at 0.
     public var replica: Int
 
-    /// The most characters of an id: HOST_NAME_MAX of Linux (sethostname(2)). containerd allows more, 76.
+    /// The maximum length of an ID, in characters. This is `HOST_NAME_MAX` on Linux; see sethostname(2).
     public static let maximumLength = 64
     /// The DNS domain of the cluster.
     public static let domain = "stellar"
 
-    /// Creates an id without checking its parts.
+    /// Creates an ID. The arguments are not validated.
     public init(app: String, service: String, replica: Int) {
         self.app = app
         self.service = service
         self.replica = replica
     }
 
-    /// Reads `app.service.replica`. nil for any other text: another number of parts, a name that is not a DNS label
-    /// (see ``Name``), a replica that is not a number or has leading zeros, more than ``maximumLength`` characters.
+    /// Parses an ID in the form `app.service.replica`.
+    ///
+    /// Returns `nil` unless both names are valid (see ``Name``), the replica is a decimal number without a sign or
+    /// leading zeros, and the ID has at most ``maximumLength`` characters.
     public init?(_ description: String) {
         let parts = description.split(separator: ".", omittingEmptySubsequences: false)
         guard description.utf8.count <= Self.maximumLength, parts.count == 3,
@@ -35,28 +37,28 @@ public struct ContainerID: Sendable, Hashable, LosslessStringConvertible {
     /// Whether this is the container of `sctl run` or of a job run, and not a replica.
     package var isTemporary: Bool { replica > AppFile.maximumReplicas }
 
-    /// The id as text: `example.redis.0`.
+    /// The ID as a string, such as `example.redis.0`.
     public var description: String { "\(app).\(service).\(replica)" }
-    /// The DNS name of this replica: `example.redis.0.stellar`.
+    /// The replica's DNS name, such as `example.redis.0.stellar`.
     public var dnsName: String { "\(self).\(Self.domain)" }
-    /// The DNS name of all replicas of the service: `example.redis.stellar`.
+    /// The DNS name of the replica's service, such as `example.redis.stellar`.
     public var serviceDNSName: String { "\(app).\(service).\(Self.domain)" }
 }
 
 extension ContainerID: Comparable {
-    /// Orders by app, then service, then replica as a number: `a.b.2` before `a.b.10`.
+    /// Orders IDs by app, service and replica number, so `a.b.2` comes before `a.b.10`.
     public static func < (a: Self, b: Self) -> Bool {
         (a.app, a.service, a.replica) < (b.app, b.service, b.replica)
     }
 }
 
 extension ContainerID: Codable {
-    /// Reads the text form.
+    /// Decodes an ID from a string. Throws `DecodingError` if the string is not a valid ID.
     public init(from decoder: any Decoder) throws {
         self = try decoder.value(of: "a container id") { Self($0) }
     }
 
-    /// Writes the text form.
+    /// Encodes the ID as its ``description``.
     public func encode(to encoder: any Encoder) throws {
         try description.encode(to: encoder)
     }

@@ -3,7 +3,7 @@
 extension ImageReference {
     private static let pushedDomain = "pushed.stellar"
 
-    /// The domain of an app's pushed images; of those for all apps if `app` is nil.
+    /// Returns the domain of an app's pushed images, or of the shared images if `app` is `nil`.
     package static func pushedDomain(of app: String?) -> String { app.map { "\($0).\(pushedDomain)" } ?? pushedDomain }
 
     /// The app that owns the images of a domain; nil if any app may use them.

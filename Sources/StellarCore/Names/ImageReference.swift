@@ -1,31 +1,31 @@
-/// A reference to an image in a registry, `domain/path:tag@digest`.
+/// A reference to a container image, in the form `domain/path:tag@digest`.
 ///
-/// It follows the grammar of the distribution project (package reference). Missing parts are completed as in Docker:
-/// `redis` is `docker.io/library/redis:latest`.
+/// The syntax is that of the `reference` package of the CNCF Distribution project. Missing parts get Docker's defaults,
+/// so `redis` becomes `docker.io/library/redis:latest`.
 public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
-    /// The registry, with its port where one is given: `docker.io`, `localhost:5000`, `[::1]:5000`.
+    /// The registry's host and optional port, such as `docker.io`, `localhost:5000` or `[::1]:5000`.
     public let domain: String
-    /// The repository: `library/redis`.
+    /// The repository within the registry, such as `library/redis`.
     public let path: String
-    /// The tag; `latest` when neither a tag nor a digest is given.
+    /// The tag. It defaults to `latest`, and is `nil` only if the reference has a digest and no tag.
     public let tag: String?
-    /// The digest, e.g. `sha256:` and 64 hexadecimal digits. If present, it selects the image and the tag does not.
+    /// The digest, such as `sha256:` followed by 64 hexadecimal digits. If present, it takes precedence over the tag.
     public let digest: String?
 
-    /// The registry of a reference without one.
+    /// The registry that is used if a reference does not name one.
     public static let defaultDomain = "docker.io"
-    /// The most characters of domain and path together, with the `/` between them (the grammar's limit).
+    /// The maximum length of `domain/path`, in characters.
     public static let maximumNameLength = 255
-    /// The most characters of a tag (the grammar's limit).
+    /// The maximum length of a tag, in characters.
     public static let maximumTagLength = 128
 
-    /// A text that is not an image reference.
+    /// An error in the syntax of an image reference.
     public struct ParseError: Error, Sendable, Hashable, CustomStringConvertible {
-        /// The message: the text, what is wrong with it, and the fix if there is an obvious one.
+        /// A message that quotes the input and explains the problem.
         public let description: String
     }
 
-    /// Reads a reference as ``parse(_:)`` does; nil if that throws.
+    /// Parses an image reference, or returns `nil`. Use ``parse(_:)`` to get an error message.
     public init?(_ description: String) {
         guard let reference = try? Self.parse(description) else { return nil }
         self = reference
@@ -38,12 +38,13 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         self.digest = digest
     }
 
-    /// The same image by its digest: `docker.io/library/redis:alpine@sha256:…`. The tag stays, for people.
+    /// Returns the reference pinned to a digest. The tag is kept for display:
+    /// `docker.io/library/redis:alpine@sha256:…`.
     package func pinned(to digest: String) -> ImageReference {
         ImageReference(domain: domain, path: path, tag: tag, digest: digest)
     }
 
-    /// The reference without its tag, if it has a digest: what the same image has under any tag.
+    /// The reference without its tag, if it has a digest. The result is the same for every tag of an image.
     var untagged: ImageReference {
         ImageReference(domain: domain, path: path, tag: digest == nil ? tag : nil, digest: digest)
     }
@@ -53,22 +54,22 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         ImageReference(domain: domain, path: path, tag: tag, digest: tag == nil ? digest : nil)
     }
 
-    /// The full form, e.g. `docker.io/library/redis:alpine`.
+    /// The fully qualified reference, such as `docker.io/library/redis:alpine`.
     public var description: String {
         "\(domain)/\(path)" + (tag.map { ":" + $0 } ?? "") + (digest.map { "@" + $0 } ?? "")
     }
 
-    /// Reads a reference and completes it.
+    /// Parses an image reference, and fills in the default registry, namespace and tag.
     ///
-    /// - Throws: ``ParseError`` if the text is not an image reference.
+    /// - Throws: ``ParseError`` if `text` is not a valid image reference.
     public static func parse(_ text: String) throws(ParseError) -> ImageReference {
         func fail(_ why: String) -> ParseError {
-            ParseError(description: "\(quoted(text)) is not an image reference: \(why)")
+            ParseError(description: "invalid image reference \(quoted(text)): \(why)")
         }
-        if text.isEmpty { throw fail("it is empty; write one such as \"docker.io/library/redis:alpine\"") }
+        if text.isEmpty { throw fail("use a reference such as \"docker.io/library/redis:alpine\"") }
         if zip(text.utf8, text.utf8.dropFirst()).contains(where: { $0 == UInt8(ascii: ":") && $1 == UInt8(ascii: "/") }
         ), text.contains("://") {
-            throw fail("leave out \"\(text.prefix { $0 != "/" })//\"")
+            throw fail("remove \"\(text.prefix { $0 != "/" })//\"")
         }
         if text.unicodeScalars.contains(where: { !(0x21...0x7E).contains($0.value) && $0.properties.isWhitespace }) {
             throw fail("it contains white space; remove it")
@@ -86,10 +87,10 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         if let colon = name.lastIndex(of: ":"), !name[colon...].contains("/"), !name[colon...].contains("]") {
             let value = name[name.index(after: colon)...]
             guard !value.isEmpty else {
-                throw fail("its tag is empty; write one such as \":latest\", or remove the \":\"")
+                throw fail("the tag is empty; add one such as \":latest\", or remove the \":\"")
             }
             guard isTag(value) else {
-                throw fail("\(quoted(value)) is not a tag (letters, digits, \"_\", \".\", \"-\"; at most 128)")
+                throw fail("invalid tag \(quoted(value)); use up to 128 letters, digits, \"_\", \".\" and \"-\"")
             }
             tag = String(value)
             name = name[..<colon]
@@ -98,15 +99,15 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         var (domain, path) = split(name: name)
         if domain == "index.docker.io" { domain = defaultDomain }
         if domain == defaultDomain, !path.contains("/") { path = "library/" + path }
-        guard isDomain(domain) else { throw fail("\(quoted(domain)) is not a registry (host or host:port)") }
+        guard isDomain(domain) else { throw fail("invalid registry \(quoted(domain)); use host or host:port") }
         guard path.split(separator: "/", omittingEmptySubsequences: false).allSatisfy(isPathComponent) else {
-            if path != path.lowercased() { throw fail("a repository is in lower case") }
+            if path != path.lowercased() { throw fail("the repository name must be in lower case") }
             throw fail(
-                "\(quoted(path)) is not a repository (a-z, 0-9, and \".\", \"_\", \"-\" inside, in parts with \"/\")"
+                "invalid repository \(quoted(path)); use a-z and 0-9, separated by \".\", \"_\", \"-\" or \"/\""
             )
         }
         guard domain.utf8.count + 1 + path.utf8.count <= maximumNameLength else {
-            throw fail("registry and repository have more than \(maximumNameLength) characters")
+            throw fail("the registry and repository together are longer than \(maximumNameLength) characters")
         }
         return ImageReference(domain: domain, path: path, tag: tag ?? (digest == nil ? "latest" : nil), digest: digest)
     }
@@ -146,7 +147,8 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         return (1...65_535).contains(port)
     }
 
-    /// Whether it consists of runs of a-z and 0-9, separated by one `.`, one or two `_`, or any number of `-`.
+    /// Returns whether `component` consists of runs of a-z and 0-9, separated by one `.`, one or two `_`, or any number
+    /// of `-`.
     private static func isPathComponent(_ component: Substring) -> Bool {
         var separator: [UInt8] = []
         var previousIsLetter = false
@@ -179,10 +181,10 @@ public struct ImageReference: Sendable, Hashable, LosslessStringConvertible {
         let parts = digest.split(separator: ":", omittingEmptySubsequences: false)
         let lengths = ["sha256": 64, "sha384": 96, "sha512": 128]
         guard parts.count == 2, let length = lengths[String(parts[0])] else {
-            return "\(quoted(digest)) is not a digest (sha256: and 64 hexadecimal digits)"
+            return "invalid digest \(quoted(digest)); use sha256: followed by 64 hexadecimal digits"
         }
         guard parts[1].utf8.count == length, parts[1].utf8.allSatisfy({ isHex($0) && !isCapital($0) }) else {
-            return "a \(parts[0]) digest has \(length) hexadecimal digits in lower case"
+            return "a \(parts[0]) digest must have \(length) lowercase hexadecimal digits"
         }
         return nil
     }

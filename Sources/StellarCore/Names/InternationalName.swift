@@ -1,6 +1,7 @@
-/// Host names with letters beyond ASCII, in the form that DNS has: `bücher.example` is `xn--bcher-kva.example` (RFC 5890).
+/// Converts internationalized host names to ASCII (RFC 5890). For example, `bücher.example` becomes
+/// `xn--bcher-kva.example`.
 enum InternationalName {
-    /// The name in ASCII; nil where a label has something else than letters, digits and `-`.
+    /// Returns the ASCII form of `name`, or `nil` if it is not a valid host name.
     static func ascii(_ name: String) -> String? {
         let labels = name.lowercased().split(separator: ".", omittingEmptySubsequences: false)
         let encoded = labels.map { label in
@@ -14,10 +15,10 @@ enum InternationalName {
     /// The parameters of RFC 3492, section 5.
     private static let (base, low, high, skew, damp, firstBias, firstCode) = (36, 1, 26, 38, 700, 72, 128)
 
-    /// RFC 3492, section 6.3.
+    /// Encodes a label as Punycode (RFC 3492, section 6.3).
     private static func punycode(_ scalars: Substring.UnicodeScalarView) -> String? {
         let codes = scalars.map { Int($0.value) }
-        // The work grows with the square of the length.
+        // The algorithm is quadratic in the label's length.
         guard codes.count <= Name.maximumLength else { return nil }
         let isName = scalars.allSatisfy { scalar in
             let properties = scalar.properties
@@ -45,7 +46,7 @@ enum InternationalName {
         return String(decoding: output, as: UTF8.self)
     }
 
-    /// A number in digits of growing weight: `a` is 0, `9` is 35.
+    /// Appends `delta` as a generalized variable-length integer (RFC 3492, section 3.3).
     private static func append(_ delta: Int, _ bias: Int, to output: inout [UInt8]) {
         var (rest, position) = (delta, base)
         while true {

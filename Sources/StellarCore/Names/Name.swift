@@ -1,30 +1,34 @@
-/// The rule for names of apps and services: a DNS label in lower case (RFC 1123, section 2.1), with single dashes.
+/// Validates the names of apps, services, endpoints and volumes.
 ///
-/// Both names are parts of a replica's host name and of its DNS name, `<app>.<service>.<replica>.stellar`.
+/// A name must be a lowercase DNS label (RFC 1123, section 2.1) without consecutive hyphens. App and service names are
+/// part of a replica's host name and of its DNS name, `<app>.<service>.<replica>.stellar`.
 public enum Name {
-    /// The most characters of a DNS label: its length has six bits (RFC 1035, section 2.3.4).
+    /// The maximum length of a name, in characters. This is the limit for a DNS label (RFC 1035, section 2.3.4).
     public static let maximumLength = 63
 
-    /// What is wrong with a name, and the fix: `is empty; give it a name such as "redis"`. nil if it is a DNS label.
+    /// Validates a name.
+    ///
+    /// - Returns: An error message, which suggests a valid name if possible, or `nil` if the name is valid.
     public static func problem(with name: String) -> String? {
-        if name.isEmpty { return "is empty; give it a name such as \"redis\"" }
+        if name.isEmpty { return "the name is empty; use a name such as \"redis\"" }
         if name.utf8.count > maximumLength {
-            return "\(quoted(name)) has \(name.utf8.count) characters; a DNS label has at most \(maximumLength)"
+            return "invalid name \(quoted(name)): it has \(name.utf8.count) characters; the limit is \(maximumLength)"
         }
-        // containerd's identifiers have single separators.
+        // containerd does not allow consecutive separators in an identifier.
         let isDoubled = zip(name.utf8, name.utf8.dropFirst()).contains { $0 == dash && $1 == dash }
         guard name.utf8.allSatisfy(isLabelByte), name.utf8.first != dash, name.utf8.last != dash, !isDoubled else {
             let rule =
                 isDoubled
-                ? "\(quoted(name)) has two dashes in a row"
-                : "\(quoted(name)) is not a DNS label (a-z, 0-9 and - inside)"
+                ? "invalid name \(quoted(name)): do not use two hyphens in a row"
+                : "invalid name \(quoted(name)): use a-z, 0-9 and hyphens, and do not start or end with a hyphen"
             let fix = suggestion(for: name)
             return fix.isEmpty ? rule : rule + "; did you mean \(quoted(fix))?"
         }
         return nil
     }
 
-    /// The nearest DNS label: in lower case, with `-` for other characters. Empty if no character is left.
+    /// Converts `name` to a valid name by lowercasing it and replacing other characters with `-`. The result may be
+    /// empty.
     package static func suggestion(for name: String) -> String {
         var bytes: [UInt8] = []
         for scalar in name.lowercased().unicodeScalars {
@@ -37,7 +41,7 @@ public enum Name {
         return String(decoding: bytes, as: UTF8.self)
     }
 
-    /// Whether a text is a DNS name: at most 253 characters, labels of letters in any case, digits and `-` inside.
+    /// Returns whether `name` is a valid host name (RFC 1123, section 2.1), in any case.
     package static func isHostName(_ name: String) -> Bool {
         let labels = name.split(separator: ".", omittingEmptySubsequences: false)
         return name.utf8.count <= 253
@@ -48,7 +52,8 @@ public enum Name {
             }
     }
 
-    /// Whether a text can be an alias of a service: like a host name, but `_` and `-` are allowed anywhere.
+    /// Returns whether `name` is a valid service alias. The rules are those of a host name, but `_` and `-` may appear
+    /// anywhere.
     package static func isAlias(_ name: String) -> Bool {
         name.utf8.count <= 253
             && name.split(separator: ".", omittingEmptySubsequences: false).allSatisfy {
@@ -56,7 +61,7 @@ public enum Name {
             }
     }
 
-    /// Whether a text is not empty and has only letters and digits of ASCII, and these marks.
+    /// Returns whether `text` is nonempty and contains only ASCII letters, digits and the characters in `marks`.
     static func isWord(_ text: some StringProtocol, marks: String) -> Bool {
         !text.isEmpty
             && text.unicodeScalars.allSatisfy { scalar in
@@ -75,7 +80,7 @@ public enum Name {
     }
 }
 
-/// The text in quotes for an error message: cut to one line, with control characters escaped.
+/// Quotes `text` for an error message, truncating it to 80 characters and escaping control characters.
 package func quoted(_ text: some StringProtocol) -> String {
     let limit = 80  // a line on a terminal
     var out = "\""

@@ -1,22 +1,21 @@
-/// The replicas that a delete or restart selects by a name: `app`, `app.service` or `app.service.replica`.
+/// A selector for the replicas that a command acts on: `app`, `app.service` or `app.service.replica`.
 ///
 /// Whole parts are compared: `app.web` does not select `app.web2.0`, and `app.web.1` does not select `app.web.10`.
 package struct Selection: Sendable, Hashable, LosslessStringConvertible {
     /// The app's name.
     package var app: String
-    /// The service's name; nil is every service.
+    /// The service's name, or `nil` to select every service.
     package var service: String?
-    /// The number of the replica; nil is every replica.
+    /// The replica's number, or `nil` to select every replica.
     package var replica: Int?
 
-    /// Creates a selection.
     package init(app: String, service: String? = nil, replica: Int? = nil) {
         self.app = app
         self.service = service
         self.replica = replica
     }
 
-    /// Reads `app`, `app.service` or `app.service.replica`; nil for any other text.
+    /// Parses `app`, `app.service` or `app.service.replica`. Returns `nil` if the string is invalid.
     package init?(_ description: String) {
         let parts = description.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
         guard (1...3).contains(parts.count), parts.prefix(2).allSatisfy({ Name.problem(with: $0) == nil }) else {

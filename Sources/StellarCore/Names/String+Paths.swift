@@ -1,9 +1,10 @@
-/// Paths as the kernel reads them: byte by byte (path_resolution(7)).
+/// Path operations that work on bytes, as the kernel does (path_resolution(7)).
 ///
-/// Swift's own methods go by characters, and a slash is one character with a combining mark behind it (U+0301) or a prepended one
-/// before it (U+0600; Unicode Standard Annex 29). They would take `link/\u{301}x` for one name, and miss the link.
+/// The standard library works on grapheme clusters, so a slash merges with a following combining mark (U+0301) or a
+/// preceding prepend character (U+0600; see Unicode Standard Annex 29). It would treat `link/\u{301}x` as one component
+/// and miss the symlink.
 extension StringProtocol {
-    /// What is between the slashes, without empty parts and `.`.
+    /// The path's components, excluding empty components and `.`.
     package var pathParts: [String] {
         utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }.filter { $0 != "." }
     }
@@ -15,7 +16,7 @@ extension StringProtocol {
     /// Whether this absolute path is `/dev`, `/proc` or `/sys`, or lies below one of them.
     package var isKernelPath: Bool { ["dev", "proc", "sys"].contains(pathParts.first) }
 
-    /// Whether it is somewhere in a folder, and not that folder itself.
+    /// Returns whether this path is strictly inside the given directory.
     package func isPath(below folder: some StringProtocol) -> Bool {
         let (own, other) = (pathParts, folder.pathParts)
         return own.count > other.count && own.starts(with: other)

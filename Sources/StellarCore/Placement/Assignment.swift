@@ -1,41 +1,41 @@
-/// The node of each replica of an app.
+/// A mapping from each replica of an app to the ID of the node that runs it.
 public struct Assignment: Sendable, Hashable {
     private var nodes: [ContainerID: String] = [:]
 
     /// Creates an empty assignment.
     public init() {}
 
-    /// The id of the node that runs the replica; nil if no node does.
+    /// Accesses the ID of a replica's node. The value is `nil` if the replica is not assigned.
     public subscript(slot: ContainerID) -> String? {
         get { nodes[slot] }
         set { nodes[slot] = newValue }
     }
 
-    /// All replicas, each with the id of its node, in the order of the replicas.
+    /// Each replica and the ID of its node, sorted by replica.
     public var entries: [(slot: ContainerID, node: String)] {
         nodes.sorted { $0.key < $1.key }.map { (slot: $0.key, node: $0.value) }
     }
 
-    /// The replicas of one node, in order.
+    /// Returns the replicas that are assigned to a node, sorted.
     public func slots(on node: String) -> [ContainerID] {
         nodes.filter { $0.value == node }.keys.sorted()
     }
 
-    /// The numbers of an app's replicas, in order, by the names of their services.
+    /// Returns the sorted replica numbers of each service of an app, by service name.
     func numbers(in app: String) -> [String: [Int]] {
         Dictionary(grouping: nodes.keys.filter { $0.app == app }, by: \.service).mapValues {
             $0.map(\.replica).sorted()
         }
     }
 
-    /// The number of replicas.
+    /// The number of assigned replicas.
     public var count: Int { nodes.count }
     /// Whether no replica is assigned.
     public var isEmpty: Bool { nodes.isEmpty }
 }
 
 extension Assignment: Codable {
-    /// Reads an object from container ids to node ids.
+    /// Decodes a dictionary of replica IDs to node IDs. Throws `DecodingError` if a key is not a valid ``ContainerID``.
     public init(from decoder: any Decoder) throws {
         let container = try decoder.singleValueContainer()
         for (key, node) in try container.decode([String: String].self) {
@@ -49,7 +49,7 @@ extension Assignment: Codable {
         }
     }
 
-    /// Writes an object from container ids to node ids.
+    /// Encodes the assignment as a dictionary of replica IDs to node IDs.
     public func encode(to encoder: any Encoder) throws {
         var container = encoder.singleValueContainer()
         try container.encode(Dictionary(uniqueKeysWithValues: nodes.map { ($0.key.description, $0.value) }))

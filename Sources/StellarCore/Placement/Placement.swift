@@ -1,10 +1,12 @@
 /// Chooses a node for each replica of an app.
 ///
-/// Placement is a pure function of the app, the nodes and the assignment before, so all nodes of a cluster choose the
-/// same.
+/// Placement is a pure function of the app, the nodes and the previous assignment. Any node that has the same inputs
+/// computes the same result.
 public enum Placement {
-    /// The nodes that may run a service, in the given order: the one in ``Service/node`` if it is set, else those that
-    /// meet the ids or the labels of ``Service/placementPreference``, else all.
+    /// Returns the nodes that are eligible to run a service, in their original order.
+    ///
+    /// If ``Service/node`` is set, only that node is eligible. Otherwise, ``Service/placementPreference`` decides.
+    /// Capacity and platform are not considered.
     public static func candidates(for service: Service, among nodes: [Node]) -> [Node] {
         if let pinned = service.node { return nodes.filter { $0.id == pinned } }
         guard let preference = service.placementPreference, !preference.allowsEveryNode else { return nodes }
@@ -20,8 +22,10 @@ public enum Placement {
         }
     }
 
-    /// One node for each replica, replica 0 first; nodes may repeat. Up to the number of candidates, it takes the first
-    /// candidates, by id; beyond that it goes round robin over all candidates. Empty if there is no candidate.
+    /// Returns a node for each replica, in replica order, or an empty array if no node is eligible.
+    ///
+    /// If there are enough eligible nodes, the first ones are used, sorted by ID. Otherwise, replicas are assigned
+    /// round-robin.
     package static func schedule(_ service: Service, on nodes: [Node]) -> [Node] {
         let candidates = candidates(for: service, among: nodes)
         let replicas = max(0, service.replicas)
@@ -30,16 +34,18 @@ public enum Placement {
         return (0..<replicas).map { candidates[$0 % candidates.count] }
     }
 
-    /// Places every replica of an app as if no other app ran on the nodes.
+    /// Places every replica of an app, assuming that no other apps run on the nodes.
     ///
-    /// ``assign(_:to:keeping:)-(_,PlacementInput,_)`` also considers other apps, unavailable nodes and platforms.
+    /// To account for other apps, unavailable nodes and image platforms, use
+    /// ``assign(_:to:keeping:)-(_,PlacementInput,_)``.
     ///
     /// - Parameters:
-    ///   - app: a valid app; see ``App/validate()``.
-    ///   - nodes: the nodes that can take containers, the preferred one first.
-    ///   - previous: the assignment before. A replica stays on its node as long as that node may run it. The others go
-    ///     to the nodes with the fewest replicas of their service, and among equal nodes to the first.
-    /// - Throws: ``PlacementErrors`` with an error for each service that cannot be placed.
+    ///   - app: A valid app. See ``App/validate()``.
+    ///   - nodes: The nodes that accept new replicas, in order of preference.
+    ///   - previous: The current assignment. Existing replicas stay on their nodes as long as those nodes are eligible.
+    ///     New replicas go to the nodes with the fewest replicas of the same service.
+    /// - Returns: The node of each replica.
+    /// - Throws: ``PlacementErrors``, with one error for each service that cannot be placed.
     public static func assign(
         _ app: App,
         to nodes: [Node],
@@ -48,28 +54,32 @@ public enum Placement {
         try assign(app, to: PlacementInput(nodes: nodes, load: nil), keeping: previous)
     }
 
-    /// Places every replica of an app. Replicas keep their numbers, and new ones get the lowest that are free.
+    /// Places every replica of an app, taking capacity, platforms, volumes and other apps into account.
     ///
-    /// A replica stays on its node as long as that node may run it, also while the node cannot take containers. If it
-    /// needs more memory than ``PlacementInput/before`` and its node has too little, it moves; with data on the node
-    /// (``Service/hasDataOnNodes``) that would leave it behind, and is an error. A replica with volumes runs where they are
-    /// (``PlacementInput/homes``), and replicas that share a new volume get the same node. Any
-    /// other replica needs a node that can take containers, may run the service, has the image's platform and enough
-    /// unreserved memory, and has fewer replicas than ``PlacementPreference/maxReplicasPerNode``. Among those nodes it
-    /// goes to one
-    /// 1. with enough unreserved CPUs,
-    /// 2. with the fewest replicas of the service, counted by each label of ``PlacementPreference/spread``, then by
-    ///   node,
-    /// 3. with the fewest containers of all apps,
-    /// 4. that comes first in ``PlacementInput/nodes``.
+    /// Existing replicas keep their numbers, and stay on their nodes as long as those nodes are eligible, even if they
+    /// are unavailable. If a service's memory limit has grown since ``PlacementInput/before`` and a replica no longer
+    /// fits, the replica moves. If it has volumes or mounts node-specific host paths, placement fails instead.
     ///
-    /// A global service (``Service/isGlobal``) gets one replica on each node that may run it.
+    /// A replica with volumes runs on the node that has them (``PlacementInput/homes``). Replicas that share a new
+    /// volume are placed together.
+    ///
+    /// New replicas get the lowest free numbers. Each needs an available, eligible node that supports the image's
+    /// platform, has enough unreserved memory and no port conflict, and is below
+    /// ``PlacementPreference/maxReplicasPerNode``. These nodes are ranked by the following criteria, in order:
+    ///
+    /// 1. Has enough unreserved CPUs.
+    /// 2. Has the fewest replicas of the service, for each label in ``PlacementPreference/spread`` and then per node.
+    /// 3. Has the fewest replicas of all apps.
+    /// 4. Comes first in ``PlacementInput/nodes``.
+    ///
+    /// A global service (``Service/isGlobal``) gets one replica on each eligible node.
     ///
     /// - Parameters:
-    ///   - app: a valid app; see ``App/validate()``.
-    ///   - input: the nodes, what they have and what they run.
-    ///   - previous: the assignment before.
-    /// - Throws: ``PlacementErrors`` with an error for each service that cannot be placed.
+    ///   - app: A valid app. See ``App/validate()``.
+    ///   - input: The nodes, with their capacity and current load.
+    ///   - previous: The current assignment.
+    /// - Returns: The node of each replica.
+    /// - Throws: ``PlacementErrors``, with one error for each service that cannot be placed.
     public static func assign(
         _ app: App,
         to input: PlacementInput,
@@ -78,7 +88,7 @@ public enum Placement {
         try assign(app, to: input, keeping: previous, replicas: [:])
     }
 
-    /// The same, with the numbers of the replicas of some services, by their names.
+    /// Places an app, using the given replica numbers for the services that are listed in `replicas`.
     package static func assign(
         _ app: App,
         to input: PlacementInput,
@@ -111,7 +121,7 @@ public enum Placement {
         return assignment
     }
 
-    /// The numbers of a service's replicas: the first of `present`, and then the lowest free ones.
+    /// Chooses replica numbers, reusing those in `present` first and then taking the lowest free ones.
     private static func numbers(_ replicas: Int, keeping present: [Int]) -> [Int] {
         let count = max(0, replicas)
         var numbers = Array(present.prefix(count))
@@ -124,52 +134,57 @@ public enum Placement {
     }
 }
 
-/// The nodes of a placement: what they have and what they run.
+/// The cluster state that ``Placement`` uses to choose nodes.
 public struct PlacementInput: Sendable, Hashable {
-    /// The nodes that can take containers, the preferred one first.
+    /// The nodes that accept new replicas, in order of preference.
     public var nodes: [Node]
-    /// The nodes that cannot take containers at the moment, e.g. unreachable ones. Their replicas stay, and they get no
-    /// more.
+    /// The nodes that currently accept no new replicas, such as unreachable or cordoned nodes. They keep their existing
+    /// replicas.
     public var unavailable: [Node]
-    /// Why, for errors, by the id of the node: `ctr-02 is dead`.
+    /// The reason that each node is unavailable, by node ID, such as `ctr-02 is dead`. It is used in error messages.
     public var reasons: [String: String] = [:]
-    /// A port of a node that leads to a service of another app.
+    /// A node port that another app's service has published.
     public struct TakenPort: Sendable, Hashable {
-        /// The port.
+        /// The published port.
         public var port: PublishedPort
-        /// The service, as `app.service`.
+        /// The service that published the port, as `app.service`.
         public var service: String
 
-        /// Creates a taken port.
+        /// Creates a record of a port that `service` has published.
         public init(port: PublishedPort, service: String) {
             self.port = port
             self.service = service
         }
     }
 
-    /// The ports that other apps have on single nodes, by the id of the node. A service with such a port of mode `host` goes
-    /// to other nodes.
+    /// The ports that other apps have published on individual nodes, by node ID.
+    ///
+    /// A service that publishes a conflicting port in ``PublishedPort/Mode/host`` mode is not placed on that node.
     public var takenPorts: [String: [TakenPort]] = [:]
     /// The node of each existing volume. Replicas that mount the volume run there, even if the node is unavailable.
     public var homes: [VolumeID: String] = [:]
     /// The paths that each image declares as volumes, for the images that have been pulled.
     package var imageVolumes: [String: [String]] = [:]
-    /// Those of ``unavailable`` whose replicas work: people keep new ones away from them.
+    /// The IDs of the ``unavailable`` nodes that an operator has cordoned. Their replicas keep running.
     package var cordoned: Set<String> = []
-    /// Those of ``unavailable`` that can be reached.
+    /// The IDs of the ``unavailable`` nodes that are reachable.
     package var responding: Set<String> = []
-    /// Whether a global service leaves out nodes without room, instead of failing.
+    /// Whether a global service skips nodes that have no room, instead of failing.
     package var skipsFullNodes = false
-    /// The app before. Where a service needs more memory than then, its replicas stay only on nodes that have it.
+    /// The previous version of the app, if any.
+    ///
+    /// If a service's memory limit has grown since that version, its replicas stay only on nodes with enough memory.
     public var before: App?
-    /// The containers of other apps on each node, by the id of the node; a node without an entry has none. nil ignores
-    /// other apps, as ``Placement/assign(_:to:keeping:)-(_,[Node],_)`` does.
+    /// The load from other apps on each node, by node ID. A node without an entry is empty.
+    ///
+    /// If `nil`, other apps are ignored, as in ``Placement/assign(_:to:keeping:)-(_,[Node],_)``.
     public var load: [String: NodeLoad]?
-    /// The platforms of each image, by ``Service/image``, in the form of ``NodeCapacity/platform``. An image without an
-    /// entry runs on all platforms.
+    /// The platforms that each image supports, keyed by ``Service/image``, in the format of ``NodeCapacity/platform``.
+    ///
+    /// An image without an entry is assumed to support every platform.
     public var platforms: [String: Set<String>]
 
-    /// Creates an input.
+    /// Creates a placement input. Set the less common properties after initialization.
     public init(
         nodes: [Node],
         unavailable: [Node] = [],

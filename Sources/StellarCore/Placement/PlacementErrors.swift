@@ -1,19 +1,19 @@
-/// A service that cannot be placed.
+/// An error that explains why a service cannot be placed.
 public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// Why the service cannot be placed.
+    /// The cause of a placement failure.
     public enum Reason: Sendable, Hashable {
-        /// There are no nodes.
+        /// No nodes are available.
         case noNodes
-        /// The nodes do not include the one in ``Service/node``.
+        /// The node in ``Service/node`` is unknown or unavailable.
         case pinnedNodeMissing
-        /// No node meets ``Service/placementPreference``.
+        /// No available node matches ``Service/placementPreference``.
         case preferenceUnmet
-        /// The image has none of the platforms of the nodes.
+        /// The image does not support the platform of any eligible node.
         case platformMismatch
-        /// The nodes that may run the service have no room for this replica: too little unreserved memory, or already
-        /// ``PlacementPreference/maxReplicasPerNode`` replicas each, or another app has a port of the service.
+        /// No eligible node has room for the replica. Each has too little unreserved memory, has reached its limit of
+        /// replicas per node, or has a port conflict with another app.
         case noRoom(ContainerID)
-        /// The node that has the volumes of this replica may not run the service.
+        /// The replica's volumes are on a node that is no longer eligible.
         case volumesElsewhere(ContainerID)
     }
 
@@ -21,26 +21,26 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
     public let app: String
     /// The service's name.
     public let service: String
-    /// Why the service cannot be placed.
+    /// The cause of the failure.
     public let reason: Reason
-    /// The message: what the service needs, and what the nodes have.
+    /// A message for users that states the service's requirements and the state of the nodes.
     public let description: String
 
-    /// An error for a service that none of the nodes may run.
+    /// Creates an error for a service that has no eligible node.
     ///
-    /// - Parameter reasons: why those that may run it take no containers now.
+    /// - Parameter reasons: The reasons that otherwise eligible nodes are unavailable.
     init(app: String, service: Service, nodes: [Node], reasons: [String] = []) {
         self.app = app
         self.service = service.name
         let start = "cannot place service \(app).\(service.name): "
-        let others = "the nodes are " + nodes.map { $0.id + Self.text(of: $0.labels) }.joined(separator: ", ")
+        let others = "available nodes: " + nodes.map { $0.id + Self.text(of: $0.labels) }.joined(separator: ", ")
         let available = reasons.isEmpty ? others : reasons.joined(separator: ", ")
         if nodes.isEmpty {
             reason = .noNodes
-            description = start + "no node can take containers"
+            description = start + "no nodes are available"
         } else if let pinned = service.node {
             reason = .pinnedNodeMissing
-            description = start + "its node \(quoted(pinned)) cannot take containers; \(available)"
+            description = start + "it is pinned to node \(quoted(pinned)), which is not available; \(available)"
         } else {
             reason = .preferenceUnmet
             let preference = service.placementPreference ?? PlacementPreference()
@@ -56,18 +56,18 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         }
     }
 
-    /// An error for a service whose image has none of the platforms of the nodes.
+    /// Creates an error for a service whose image supports none of the nodes' platforms.
     init(app: String, service: Service, platforms: Set<String>, nodes: [Node]) {
         self.app = app
         self.service = service.name
         reason = .platformMismatch
         let available = nodes.map { "\($0.id) (\($0.capacity?.platform ?? "unknown"))" }.joined(separator: ", ")
         description =
-            "cannot place service \(app).\(service.name): the platforms of image \(service.image) are "
-            + platforms.sorted().joined(separator: ", ") + "; the nodes are \(available)"
+            "cannot place service \(app).\(service.name): image \(service.image) supports only "
+            + platforms.sorted().joined(separator: ", ") + "; eligible nodes: \(available)"
     }
 
-    /// An error for a replica whose volumes are on a node that may not run it.
+    /// Creates an error for a replica whose volumes are on an ineligible node.
     init(slot: ContainerID, service: Service, home: String, allowed: Set<String>) {
         app = slot.app
         self.service = service.name
@@ -78,9 +78,9 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
             + "first, then try again: sctl volumes move \(volume) --to \(allowed.min() ?? "NODE")"
     }
 
-    /// An error for the first replica that has no node, after others have one.
+    /// Creates an error for the first replica that does not fit on any node.
     ///
-    /// - Parameter ports: ports of the service that other apps have, by the id of the node.
+    /// - Parameter ports: The conflicting ports of other apps, by node ID.
     init(
         slot: ContainerID,
         service: Service,
@@ -98,12 +98,12 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
         } else if let most = service.maxReplicasPerNode {
             needs.append("fewer than \(most) replicas of the service")
         }
-        if !ports.isEmpty { needs.append("its ports free") }
+        if !ports.isEmpty { needs.append("the published ports free") }
         if let memory = service.resources.memory { needs.append("\(HumanSize.format(memory)) of unreserved memory") }
         let available = nodes.map { node in
             let has = load[node.id] ?? NodeLoad()
             var parts = ["\(replicas[node.id] ?? 0) replicas"]
-            if let taken = ports[node.id] { parts.append("\(taken.service) has \(taken.port)") }
+            if let taken = ports[node.id] { parts.append("\(taken.service) uses \(taken.port)") }
             if let capacity = node.capacity {
                 let free = capacity.memory - min(has.memory, capacity.memory)
                 parts.append("\(HumanSize.format(free)) of \(HumanSize.format(capacity.memory)) unreserved")
@@ -111,7 +111,7 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
             return "\(node.id) (\(parts.joined(separator: ", ")))"
         }
         description =
-            "cannot place \(slot): no node that may run it has \(needs.joined(separator: " and ")); those nodes are "
+            "cannot place \(slot): no eligible node has \(needs.joined(separator: " and ")); eligible nodes: "
             + available.joined(separator: ", ")
     }
 
@@ -120,16 +120,15 @@ public struct PlacementError: Error, Sendable, Hashable, CustomStringConvertible
     }
 }
 
-/// All services of an app that cannot be placed. Never empty.
+/// The errors for all services of an app that cannot be placed.
 public struct PlacementErrors: Error, Sendable, Hashable, CustomStringConvertible {
-    /// The errors in the order of the services.
+    /// One error for each service that failed, in the app's service order. This array is never empty.
     public let errors: [PlacementError]
 
-    /// Creates a list.
     init(_ errors: [PlacementError]) {
         self.errors = errors
     }
 
-    /// The messages, one on each line.
+    /// The error messages, one per line.
     public var description: String { errors.map(\.description).joined(separator: "\n") }
 }

@@ -1,51 +1,51 @@
-/// An app with the node of each of its replicas.
+/// An app together with the assignment of its replicas to nodes.
 public struct PlacedApp: Sendable, Hashable {
-    /// The app.
+    /// The app's spec.
     public var app: App
     /// The node of each replica.
     public var assignment: Assignment
-    /// The services of replicas that still have another form than the app says, while a rollout is under way.
+    /// The previous service spec of each replica that a rolling update has not reached yet.
     package var former: [ContainerID: Service] = [:]
 
-    /// Creates a placed app.
+    /// Creates a placed app from an app and the assignment that ``Placement`` computed for it.
     public init(_ app: App, on assignment: Assignment) {
         self.app = app
         self.assignment = assignment
     }
 
-    /// The service as a replica has it.
+    /// Returns the service spec that a replica currently uses.
     package func service(of slot: ContainerID) -> Service? { former[slot] ?? app.service(named: slot.service) }
 }
 
-/// The steps from one placed app to another: what each node has to do.
+/// The steps that the nodes must take to change one placed app into another.
 ///
-/// It is a pure function of both. `stellar` derives a plan for each create, scale and delete, and `--dry-run` prints
-/// it.
+/// The plan is a pure function of the two placed apps. The daemon computes one for each deploy, scale and delete, and
+/// `--dry-run` prints it.
 public struct PlacementPlan: Sendable, Hashable {
-    /// What a node does with a replica. Raw values are the words of `--dry-run`.
+    /// The action that a node takes for a replica. The raw values appear in `--dry-run` output.
     public enum Action: String, Sendable, Hashable, CaseIterable {
         /// Creates the container.
         case create
-        /// Recreates the container: the service has changed, and a container cannot change with it.
+        /// Recreates the container, because a field that requires a new container has changed.
         case replace
-        /// Keeps the container: nothing has changed, or only fields that need no new container, such as
-        /// ``Service/replicas`` and ``Service/restart``.
+        /// Keeps the container. Either nothing changed, or only fields such as ``Service/replicas`` and
+        /// ``Service/restart`` that do not require a new container.
         case keep
         /// Removes the container.
         case remove
     }
 
-    /// One step: what one node does with one replica.
+    /// An action for one replica on one node.
     public struct Step: Sendable, Hashable, CustomStringConvertible {
-        /// The id of the replica.
+        /// The replica's ID.
         public let slot: ContainerID
-        /// The service of the replica: the new one, or for ``Action/remove`` the old one.
+        /// The replica's service: the old spec for ``Action/remove``, and the new spec otherwise.
         public let service: Service
-        /// The id of the node that does it.
+        /// The ID of the node that performs the action.
         public let node: String
-        /// What the node does.
+        /// The action to perform.
         public let action: Action
-        /// The id of the node that the replica leaves; nil if it does not move.
+        /// The ID of the previous node if this step creates a replica that is moving, and `nil` otherwise.
         public let source: String?
 
         init(_ action: Action, _ slot: ContainerID, _ service: Service, on node: String, from source: String? = nil) {
@@ -56,20 +56,20 @@ public struct PlacementPlan: Sendable, Hashable {
             self.source = source
         }
 
-        /// The step as text: `create shop.web.2 on ctr-01`, with `(moves from ctr-00)` if the replica moves.
+        /// A summary of the step, such as `create shop.web.2 on ctr-01 (moves from ctr-00)`.
         public var description: String {
             "\(action.rawValue) \(slot) on \(node)" + (source.map { " (moves from \($0))" } ?? "")
         }
     }
 
-    /// The steps in the order of the replicas. For a replica that moves, the removal comes before the creation.
+    /// The steps, sorted by replica. For a replica that moves, the removal comes before the creation.
     public let steps: [Step]
 
-    /// Derives the steps.
+    /// Computes the steps from one placed app to another.
     ///
     /// - Parameters:
-    ///   - old: the current app; nil if it does not exist yet.
-    ///   - new: the app as it should be; nil deletes it.
+    ///   - old: The current app, or `nil` if it is not deployed yet.
+    ///   - new: The desired app, or `nil` to delete the app.
     public init(from old: PlacedApp?, to new: PlacedApp?) {
         var before: [ContainerID: (node: String, service: Service)] = [:]
         for (slot, node) in old?.assignment.entries ?? [] {

@@ -8,17 +8,17 @@ struct ServicePlacement {
     /// The node of all replicas of ``group``, once it is known.
     private var groupNode: String?
     private let input: PlacementInput
-    /// The nodes that may run the service by its node and preference.
+    /// The nodes that satisfy the service's `node` and placement preference.
     private let allowed: [Node]
-    /// The allowed nodes that have the platform of its image.
+    /// The allowed nodes whose platform the image supports.
     private let candidates: [Node]
-    /// The ids of the nodes whose replicas stay.
+    /// The IDs of the nodes that may keep their existing replicas.
     private let keeping: Set<String>
-    /// The replicas of this service on each node.
+    /// The number of this service's replicas on each node.
     private var replicas: [String: Int] = [:]
-    /// The replicas of this service for each value of each label of the preference's spread.
+    /// For each spread label, the number of this service's replicas per label value.
     private var domains: [[String: Int]]
-    /// The containers of all apps on each node.
+    /// The load from all apps on each node.
     private(set) var load: [String: NodeLoad]
 
     init(_ service: Service, of app: App, input: PlacementInput, load: [String: NodeLoad]) {
@@ -41,7 +41,8 @@ struct ServicePlacement {
         domains = (service.placementPreference?.spread ?? []).map { _ in [:] }
     }
 
-    /// Finds the node for a service with shared volumes: where the volumes are, or else where the other services are.
+    /// Chooses the node for a service with shared volumes: the volumes' node, or else that of the services it shares
+    /// them with.
     mutating func joinServicesSharingVolumes(placed: Assignment, previous: Assignment) {
         guard !group.isEmpty else { return }
         let names = group.map(\.name)
@@ -118,9 +119,9 @@ struct ServicePlacement {
         }
     }
 
-    /// Gives each node one replica that may run the service. Those that are there keep their numbers.
+    /// Places one replica of a global service on each eligible node. Existing replicas keep their numbers.
     ///
-    /// - Parameter present: the replicas so far.
+    /// - Parameter present: The existing replicas.
     mutating func placeOnAll(
         _ present: [ContainerID],
         keeping previous: Assignment
@@ -132,7 +133,8 @@ struct ServicePlacement {
             take(node)
         }
         var (next, taken) = (0, Set(present.map(\.replica)))
-        // A node gets its own volumes back, also one that is away now.
+        // Reserve the numbers of replicas with volumes, so that each node gets its own back even if it is unavailable
+        // now.
         let reserved = Set(replicasWithVolumes)
         for node in candidates.sorted(by: { $0.id < $1.id }) where chosen[node.id] == nil {
             if input.skipsFullNodes, !hasRoom(node) { continue }
@@ -153,13 +155,13 @@ struct ServicePlacement {
         return .success(chosen.map { ($0.value, $0.key) }.sorted { $0.0 < $1.0 })
     }
 
-    /// Whether a replica needs more memory than before.
+    /// Whether the memory limit is higher than in the previous version.
     private var hasGrown: Bool {
         guard let before = input.before?.service(named: service.name) else { return false }
         return service.resources.memory ?? 0 > before.resources.memory ?? 0
     }
 
-    /// Whether the number of replicas alone decides.
+    /// Whether the service has no spread, per-node limit or resource limits, so that round-robin placement is enough.
     private var isPlain: Bool {
         let preference = service.placementPreference ?? PlacementPreference()
         return preference.spread.isEmpty && service.maxReplicasPerNode == nil && service.resources.memory == nil
@@ -173,7 +175,7 @@ struct ServicePlacement {
         for (index, value) in values(of: node).enumerated() { domains[index][value, default: 0] += 1 }
     }
 
-    /// The values of the node's labels to spread over.
+    /// Returns the node's value for each spread label.
     private func values(of id: String) -> [String] {
         let node = (input.nodes + input.unavailable).first { $0.id == id }
         return (service.placementPreference?.spread ?? []).map { node?.labels[$0] ?? "" }
@@ -187,7 +189,7 @@ struct ServicePlacement {
         }?.element
     }
 
-    /// Another app's port on the node that the service needs there, too.
+    /// Returns another app's port on the node that conflicts with one of the service's host-mode ports.
     private func takenPort(on node: String) -> PlacementInput.TakenPort? {
         guard !service.ports.isEmpty, let taken = input.takenPorts[node] else { return nil }
         let own = service.ports.filter { service.mode(of: $0) == .host }
@@ -211,7 +213,7 @@ struct ServicePlacement {
         return rank
     }
 
-    /// - Parameter slot: the first replica without room; nil if no node may run any replica.
+    /// - Parameter slot: The first replica that does not fit, or `nil` if no node is eligible.
     private func error(_ slot: ContainerID?) -> PlacementError {
         guard let slot else {
             if !allowed.isEmpty, let platforms = input.platforms[service.image] {

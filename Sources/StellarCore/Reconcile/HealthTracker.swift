@@ -1,4 +1,4 @@
-/// Follows the checks of one process: a pure state machine.
+/// A state machine that derives a replica's health from the results of its health checks.
 ///
 /// ```
 ///            first success               `retries` failures in a row
@@ -8,31 +8,35 @@
 ///    └── no success within start_period + retries × interval ──────────────▶┘
 /// ```
 ///
-/// The deadline of a start does not depend on how often a new process is checked, so frequent checks find out sooner that it
-/// works, and never that it does not. It has no clock and no timer.
+/// The tracker has no clock or timer. Run a probe, pass its result to ``checked(isHealthy:now:)``, and wait for
+/// ``pause`` before the next one.
 ///
-/// The implicit readiness check has no deadline. It is unhealthy only while the process keeps listening on the wrong address.
+/// The startup deadline does not depend on how often probes run. More frequent probes detect a healthy replica sooner,
+/// but do not shorten the time that it has to start.
+///
+/// The implicit readiness check has no deadline. It is unhealthy only while the process keeps listening on the wrong
+/// address.
 public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Duration == Duration {
-    /// The check. It may change while the process runs.
+    /// The health check. To change it for a running process, create a new tracker and pass the current ``health``.
     public let check: HealthCheck
-    /// What the checks have shown so far.
+    /// The replica's current health.
     public private(set) var health: Health
     /// The number of failures since the last success.
     public private(set) var failures = 0
-    /// When a process that never was healthy counts as unhealthy.
+    /// The time after which a failed probe makes a starting replica unhealthy.
     private let deadline: Moment
     private let start: Moment
     /// The time from ``start`` to the latest check.
     private var age = Duration.zero
-    /// Since when the process has been listening only on other addresses or ports.
+    /// The time at which the process was first found listening only on other addresses or ports.
     private var wrongAddressSince: Moment?
 
-    /// Creates the tracker of a process.
+    /// Creates a tracker for one run of a process.
     ///
     /// - Parameters:
-    ///   - check: how it is checked.
-    ///   - start: when the process started.
-    ///   - health: what an earlier tracker of the same process found.
+    ///   - check: The health check that is run.
+    ///   - start: The time at which the process started.
+    ///   - health: The initial health. Pass the last known value to resume tracking a running process.
     public init(_ check: HealthCheck, start: Moment, health: Health = .starting) {
         self.check = check
         self.health = health
@@ -40,7 +44,7 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
         deadline = start.advanced(by: check.startPeriod + check.interval * check.retries)
     }
 
-    /// The time until the next check.
+    /// The time to wait before the next probe.
     public var pause: Duration {
         // Readiness probes back off, so that they add about a tenth to the start time of any process.
         if check.isReadinessOnly { return min(max(age / 10, .milliseconds(10)), check.startInterval) }
@@ -59,11 +63,11 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
         if since.duration(to: now) >= HealthCheck.wrongAddressLimit { health = .unhealthy }
     }
 
-    /// Notes the outcome of a check.
+    /// Records the result of a probe, and updates ``health``.
     ///
     /// - Parameters:
-    ///   - isHealthy: whether it succeeded.
-    ///   - now: when it ended.
+    ///   - isHealthy: Whether the probe succeeded.
+    ///   - now: The time at which the probe finished.
     public mutating func checked(isHealthy: Bool, now: Moment) {
         guard !isHealthy else { return (health, failures) = (.healthy, 0) }
         failures += 1
@@ -78,12 +82,12 @@ public struct HealthTracker<Moment: InstantProtocol>: Sendable where Moment.Dura
     }
 }
 
-/// Whether a process that is checked works.
+/// The health of a replica, as determined by its health check.
 public enum Health: String, Sendable, Hashable, Codable, CaseIterable {
-    /// It has not been healthy yet.
+    /// The replica has not passed its health check yet.
     case starting
-    /// It gets requests.
+    /// The replica has passed its health check, and receives traffic.
     case healthy
-    /// It gets no requests.
+    /// The replica is failing its health check, and receives no traffic.
     case unhealthy
 }

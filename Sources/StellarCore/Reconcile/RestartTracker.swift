@@ -1,84 +1,88 @@
-/// Decides when a container that exited is restarted: a pure state machine, one for each replica.
+/// A state machine that decides whether and when to restart a replica after its process exits.
 ///
-/// It takes the current time as an argument and has no clock and no timer. The wait doubles with each restart, up to
-/// ``RestartPolicy/maxDelay``. A stable run resets it to ``RestartPolicy/delay``. A run is stable if it lasts at least
-/// ``stableRun`` and at least as long as the wait before it, so a process that fails slowly gets no short waits.
+/// Use one tracker for each replica. It has no clock or timer; the caller passes in the current time.
+///
+/// The delay starts at ``RestartPolicy/delay`` and doubles with each restart, up to ``RestartPolicy/maxDelay``. A
+/// stable run resets it. A run is stable if it lasts at least ``stableRun`` and at least as long as the preceding
+/// delay.
 public struct RestartTracker<Moment: InstantProtocol>: Sendable where Moment.Duration == Duration {
-    /// The end of a process.
+    /// The way in which a process exited.
     public struct Exit: Sendable, Hashable {
-        /// The exit status; 128 plus the signal if a signal ended the process.
+        /// The exit status, or 128 plus the signal number if the process was killed by a signal.
         public var status: UInt32
-        /// Whether a stop, delete or restart was requested; then the tracker does not restart the container.
+        /// Whether the exit was caused by a stop, delete or restart request. The tracker never restarts after such an
+        /// exit.
         public var requested: Bool
 
-        /// Creates an exit.
+        /// Creates an exit with the given status.
         public init(status: UInt32, requested: Bool = false) {
             self.status = status
             self.requested = requested
         }
     }
 
-    /// What to do after an exit.
+    /// The action to take after an exit.
     public enum Decision: Sendable, Hashable {
-        /// Start the container again at this moment, unless its service changes before.
+        /// Restart the container at the given time.
         case restart(at: Moment)
-        /// Leave the container stopped, for this reason.
+        /// Leave the container stopped, for the given reason.
         case leave(Reason)
     }
 
-    /// Why a container stays stopped.
+    /// The reason that a container is not restarted.
     public enum Reason: Sendable, Hashable, CustomStringConvertible {
         /// The stop was requested.
         case requested
         /// The policy is `never`.
         case policy
-        /// The policy is `on-failure`, and the status was 0.
+        /// The policy is `on-failure`, and the process exited with status 0.
         case succeeded
-        /// The policy allows no further restart in a row; the value is the number of restarts.
+        /// ``RestartPolicy/maxRetries`` was reached. The associated value is the number of consecutive restarts.
         case tooManyRestarts(Int)
 
-        /// The reason in words: `the restart policy is never`.
+        /// The reason as a message for users, such as `the restart policy is never`.
         public var description: String {
             switch self {
             case .requested: "stopped on request"
             case .policy: "the restart policy is never"
-            case .succeeded: "exited with status 0, and the restart policy is on-failure"
+            case .succeeded: "the restart policy is on-failure"
             case .tooManyRestarts(let count): "gave up after \(count) restarts in a row"
             }
         }
     }
 
-    /// The shortest stable run, 10 s as in Docker.
+    /// The minimum duration of a stable run: 10 seconds, as in Docker.
     public static var stableRun: Duration { .seconds(10) }
 
-    /// The policy. It may change while the container exists.
+    /// The restart policy. A change takes effect at the next exit.
     public var policy: RestartPolicy
     /// The number of restarts since the last stable run.
     public private(set) var restartsInARow = 0
-    /// The number of all restarts.
+    /// The total number of restarts.
     public private(set) var restarts = 0
-    /// The start of the current run; nil if the process does not run or has not been seen.
+    /// The start time of the current run, or `nil` if the process is not known to be running.
     public private(set) var runningSince: Moment?
 
-    /// Creates a tracker for a replica whose container has not been seen yet.
+    /// Creates a tracker for a replica.
+    ///
+    /// To continue from an earlier tracker, such as after a daemon restart, pass its counts.
     ///
     /// - Parameters:
-    ///   - policy: the restart policy of the service.
-    ///   - restartsInARow: the restarts since the last stable run that an earlier tracker of the same replica counted. The
-    ///     next wait follows from it.
-    ///   - restarts: all restarts that it counted.
+    ///   - policy: The service's restart policy.
+    ///   - restartsInARow: The number of restarts since the last stable run. It determines the next delay.
+    ///   - restarts: The total number of restarts so far.
     public init(policy: RestartPolicy, restartsInARow: Int = 0, restarts: Int = 0) {
         self.policy = policy
         self.restartsInARow = restartsInARow
         self.restarts = restarts
     }
 
-    /// Notes that the process started, or that it was found running.
+    /// Records that the process started, or was found to be running.
     public mutating func started(at now: Moment) {
         runningSince = now
     }
 
-    /// Notes that the process ended, and decides what to do. Call it once for each run.
+    /// Records that the process exited, and returns whether and when to restart it. Call this once for each run.
     public mutating func exited(_ exit: Exit, at now: Moment) -> Decision {
         let run = runningSince.map { $0.duration(to: now) }
         runningSince = nil
@@ -95,7 +99,7 @@ public struct RestartTracker<Moment: InstantProtocol>: Sendable where Moment.Dur
         return .restart(at: now.advanced(by: delay))
     }
 
-    /// The wait before the last restart; zero without one.
+    /// The delay before the most recent restart, or zero if there has been none.
     private var delay: Duration {
         guard restartsInARow > 0 else { return .zero }
         var delay = max(policy.delay, .zero)
@@ -107,6 +111,6 @@ public struct RestartTracker<Moment: InstantProtocol>: Sendable where Moment.Dur
         return min(delay, policy.maxDelay)
     }
 
-    /// Forgets earlier restarts, for a requested restart: the next wait is the shortest.
+    /// Resets the backoff, so that the next delay is ``RestartPolicy/delay``. Call this when a user requests a restart.
     public mutating func reset() { restartsInARow = 0 }
 }

@@ -1,4 +1,4 @@
-/// A hash of the parts of a service that shape its containers.
+/// A hash of the service fields that require a new container when they change.
 ///
 /// A node stores the hash with the container, and recreates the container if the desired service has a different one. The
 /// field table (``ServiceField/all``) says which fields count. If an image has a digest, its tag does not count.

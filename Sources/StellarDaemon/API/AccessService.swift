@@ -4,12 +4,12 @@ import StellarRPCProtobuf
 import StellarState
 import SwiftProtobuf
 
-/// `stellar.services.access.v1.Access`.
+/// Implements the gRPC service `stellar.services.access.v1.Access`.
 struct AccessService: Sendable {
-    /// nil: the cluster is open.
+    /// nil in an open cluster.
     var parts: AccessParts?
     var cluster: ClusterOperations
-    /// nil: the cluster is secured.
+    /// nil in a secured cluster.
     var securing: ClusterSecuring?
 
     var service: RPCService {
@@ -18,7 +18,10 @@ struct AccessService: Sendable {
 
     private func secured() throws -> AccessParts {
         guard let parts else {
-            throw AccessError(.unimplemented, "this cluster is open to everyone who reaches it; it admits nobody")
+            throw AccessError(
+                .unimplemented,
+                "this cluster is not secured, so it has no access control; secure it with: sctl cluster secure"
+            )
         }
         return parts
     }
@@ -101,7 +104,7 @@ struct AccessService: Sendable {
                 guard let securing else {
                     throw AccessError(
                         .failedPrecondition,
-                        "the cluster is secured already, or has certificates of your own"
+                        "the cluster is already secured, or uses your own certificates (--tls-cert)"
                     )
                 }
                 try await securing.run()
@@ -115,7 +118,7 @@ struct AccessService: Sendable {
         return login
     }
 
-    /// The host waits at the node that it asked.
+    /// Asks all nodes, because a joining node waits only at the node that it contacted.
     private func admit(_ request: AccessAdmitRequest) async throws {
         let parts = try secured()
         let shares = await cluster.everywhere {
@@ -126,6 +129,6 @@ struct AccessService: Sendable {
         guard !shares.contains(where: { $0.value != nil }) else { return }
         let errors = shares.compactMap { $0.failure }
         throw errors.first { $0.code != .notFound } ?? errors.first
-            ?? RPCError(.notFound, "no host named \(request.name) waits to be admitted")
+            ?? RPCError(.notFound, "no node named \(request.name) is waiting to be admitted")
     }
 }

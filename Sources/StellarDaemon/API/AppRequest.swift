@@ -2,9 +2,9 @@ import StellarAPI
 import StellarRPC
 import SwiftProtobuf
 
-/// A request about some apps. A login that is limited to apps may change nothing by any other request.
+/// A request that targets specific apps. A login that is limited to apps cannot make changes with other requests.
 protocol AppRequest {
-    /// Of apps or their parts; none means all.
+    /// The names of the apps, or of their services, replicas or volumes. Empty means all apps.
     var names: [String] { get }
 }
 
@@ -45,11 +45,11 @@ extension ApplicationPlanRequest: AppRequest {
 }
 
 extension RPCServerCall {
-    /// Notes what the call is about, and checks that this is the caller's business.
+    /// Records the request's subject for the log, and checks that the caller's login covers the apps it targets.
     func accept(_ request: some Message) throws {
         if let request = request as? any SubjectRequest { subject = request.subject }
         let needed = MethodAccess.needed(for: method)
-        // Most calls are of nodes, whose role has no limits.
+        // Fast path: most calls come from nodes, whose role is unrestricted.
         guard needed != .role(.node), caller.identity?.apps.isEmpty == false else { return }
         if let request = request as? any AppRequest { return try caller.checkApps(request.names) }
         if needed != .role(.view) { try caller.checkApps([]) }

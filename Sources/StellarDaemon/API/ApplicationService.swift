@@ -108,7 +108,10 @@ struct ApplicationService: Sendable {
                 case .resume: change = .resume
                 case .undo: change = .undo
                 case .UNRECOGNIZED(let number):
-                    throw RPCError(.invalidArgument, "\(number) is no change of a rollout: 0 pause, 1 resume, 2 undo")
+                    throw RPCError(
+                        .invalidArgument,
+                        "invalid rollout change \(number): use 0 (pause), 1 (resume) or 2 (undo)"
+                    )
                 }
                 try await respond(writer, to: call) { try await apps.commands.run(.rollout(request.name, change), $0) }
             },
@@ -149,7 +152,7 @@ struct ApplicationService: Sendable {
                     moved in
                     .with {
                         ($0.slot, $0.node, $0.action) = (moved.id.description, moved.to, "move")
-                        $0.note = "it is on \(moved.from)"
+                        $0.note = "currently on \(moved.from)"
                     }
                 }
                 return response
@@ -193,7 +196,8 @@ struct ApplicationService: Sendable {
     private func secretWarnings(restoring app: App) -> [String] {
         let current = apps.context.cache.current.apps[app.name]?.app.secretVersions ?? [:]
         return app.secretVersions.filter { current[$0.key] ?? $0.value != $0.value }.keys.sorted().map { name in
-            "warning: secret \(name) returns to its earlier value; to change it again: sctl secrets set \(app.name).\(name)"
+            "warning: secret \(name) is rolled back to its earlier value; to change it again: "
+                + "sctl secrets set \(app.name).\(name)"
         }
     }
 

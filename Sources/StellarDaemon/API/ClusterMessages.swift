@@ -12,15 +12,15 @@ extension ClusterNodeOutcome {
             switch outcome.state {
             case .done: ""
             case .failed(let reason): reason
-            case .dead: "it is dead, so it was not called"
-            case .withoutAPI: "it announces no API, so it was not called"
-            case .lost: "it is lost"
+            case .dead: "skipped because the node is down"
+            case .withoutAPI: "skipped because the node advertises no API address"
+            case .lost: "the node is no longer reachable"
             }
     }
 }
 
 extension ClusterRoundTripRow {
-    /// The row of a node; nil for a node that cannot be called.
+    /// Creates a node's row; nil if the node could not be called.
     init?(_ share: NodeResult<[String: Duration]>) {
         guard let result = share.result else { return nil }
         self.init()
@@ -33,7 +33,7 @@ extension ClusterRoundTripRow {
 }
 
 extension ClusterRoundTrip {
-    /// - Parameter measured: by the name of the other node.
+    /// - Parameter measured: Round-trip times, keyed by the name of the other node.
     static func all(_ measured: [String: Duration]) -> [ClusterRoundTrip] {
         measured.sorted { $0.key < $1.key }.map { name, span in
             var message = ClusterRoundTrip()
@@ -54,8 +54,8 @@ extension ClusterConvergence {
         case .reached: known = .reached
         case .behind(let stamp):
             known = .behind
-            reason = stamp == nil ? "it has not reported what it has" : "it does not have it yet"
-        case .dead: (known, reason) = (.dead, "it is dead and gets it when it comes back")
+            reason = stamp == nil ? "the node has not reported its sync status" : "the node is still catching up"
+        case .dead: (known, reason) = (.dead, "the node is down and will get the change when it is back")
         case .unreachable(let why): (known, reason) = (.unreachable, why)
         }
         state = known.rawValue
@@ -63,7 +63,7 @@ extension ClusterConvergence {
 }
 
 extension JoinAddress {
-    /// - Parameter now: seconds since 1970.
+    /// - Parameter now: The current time in seconds since 1970.
     func message(nodes: [NodeView], now: Int64) -> ClusterPeer {
         var message = ClusterPeer()
         message.address = address

@@ -5,8 +5,10 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// `stellar.services.cluster.v1.Cluster`: what all nodes are and have. A node that does not respond is shown as such; no call
-/// fails because of it, or waits longer than ``ClusterOperations/limit``.
+/// Implements the gRPC service `stellar.services.cluster.v1.Cluster`.
+///
+/// An unreachable node is reported in the response. It never fails a call, or delays it for longer than
+/// ``ClusterOperations/limit``.
 struct ClusterService: Sendable {
     var cluster: ClusterOperations
     var health: HealthService
@@ -14,7 +16,7 @@ struct ClusterService: Sendable {
     var permissions = Permissions()
     /// The source of the volumes' health; nil reports only the nodes.
     var cache: LiveAppCache?
-    /// Methods that need apps, too.
+    /// Additional methods that depend on the orchestrator.
     var others: [RPCMethodHandler] = []
 
     var service: RPCService {
@@ -98,16 +100,16 @@ struct ClusterService: Sendable {
             }
             var response = ClusterImagesResponse()
             response.missing = try Self.missing(shares)
-            // One image is on many nodes.
+            // List each image once, even if several nodes have it.
             var seen: Set<[String]> = []
             response.images = shares.flatMap { $0.value ?? [] }.filter { seen.insert([$0.id, $0.digest]).inserted }
             return response
         }
     }
 
-    /// The nodes whose share is missing, with the reason.
+    /// Returns the nodes that are missing from the results, each with the reason.
     ///
-    /// - Throws: the failure of this node, if no node did its share.
+    /// - Throws: This node's error, if no node returned a result.
     static func missing<Item>(_ shares: [NodeResult<[Item]>]) throws -> [ClusterNode] {
         if let failure = shares.first(where: \.node.isSelf)?.failure, shares.allSatisfy({ $0.value == nil }) {
             throw failure

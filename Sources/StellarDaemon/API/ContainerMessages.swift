@@ -4,7 +4,7 @@ import StellarRuntime
 import SwiftProtobuf
 
 extension RuntimeContainer {
-    /// A container as the API shows it.
+    /// Converts a container to its API message.
     init(_ info: ContainerInfo) {
         self.init()
         id = info.id
@@ -14,7 +14,7 @@ extension RuntimeContainer {
         snapshotter = info.snapshotter
         runtime = info.runtime
         extensions = info.extensions.mapValues(Google_Protobuf_Any.init)
-        // Always there; pid 0 is "no task".
+        // The task field is always set. A pid of 0 means that there is no task.
         var message = RuntimeContainer.Task()
         if let task = info.task {
             message.pid = task.pid
@@ -34,7 +34,7 @@ extension Google_Protobuf_Any {
 }
 
 extension RuntimeContainer {
-    /// An image as people named it: its digest has a place of its own.
+    /// Returns the image name without its digest, which the API reports in a separate field.
     static func name(_ image: String) -> String { ImageReference(image)?.unpinned.description ?? image }
 }
 

@@ -13,7 +13,7 @@ struct DashboardService: Sendable {
     var proxy: NodeProxy
     var cache: LiveAppCache
     var permissions: Permissions
-    /// Where the gateway listens for tunnels.
+    /// The path of the socket on which the gateway accepts tunnels.
     var socketPath: String
 
     var service: RPCService {

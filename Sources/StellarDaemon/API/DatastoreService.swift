@@ -8,18 +8,20 @@ import StellarStorage
 import StellarStore
 import SwiftProtobuf
 
-/// `stellar.services.datastore.v1.Datastore`: the replicated store for clients of the original, who kept bytes of their own
-/// in it, and could look at everything.
+/// Implements the gRPC service `stellar.services.datastore.v1.Datastore`.
 ///
-/// What the daemon itself keeps there can be read by all and is written by its own services alone, which know its rules.
+/// It exposes the replicated store to clients of the original Stellar, which could store their own data there and read
+/// every bucket.
+///
+/// The daemon's own buckets are read-only here. They are written only by the services that validate their contents.
 struct DatastoreService: Sendable {
-    /// How long a write with `sync` waits for the other nodes. The original waited for the calls to all of them.
+    /// How long a write with `sync` waits for the other nodes. The original Stellar waited for all of them.
     static let syncLimit = Duration.seconds(5)
-    /// Bytes of a response: what fits a message, with room for what is around it.
+    /// The maximum payload of a response in bytes: the message size limit, minus room for framing.
     static let maximumResponseBytes = 15 << 20
 
     var store: ReplicatedStore
-    /// The nameserver's records may be in domains of others.
+    /// Whether DNS records may use names outside the private domains.
     var allowsForeignRecords = false
 
     var service: RPCService {
@@ -66,7 +68,10 @@ struct DatastoreService: Sendable {
                 }
                 let bytes = response.data.reduce(0) { $0 + $1.key.utf8.count + $1.value.count }
                 guard bytes <= Self.maximumResponseBytes else {
-                    throw RPCError(.resourceExhausted, "what was found has \(bytes) bytes; search with a longer prefix")
+                    throw RPCError(
+                        .resourceExhausted,
+                        "the result is too large (\(bytes) bytes); search with a longer prefix"
+                    )
                 }
                 return response
             },
@@ -92,8 +97,8 @@ struct DatastoreService: Sendable {
                 guard response.data.count <= Self.maximumResponseBytes else {
                     throw RPCError(
                         .resourceExhausted,
-                        "the store has \(response.data.count) bytes, and a message at most \(Self.maximumResponseBytes); "
-                            + "copy the data directory instead"
+                        "the backup is too large (\(response.data.count) bytes; the limit is "
+                            + "\(Self.maximumResponseBytes)); copy the data directory instead"
                     )
                 }
                 if let key = keys.all.first { await share(backupKey: key) }
@@ -117,14 +122,14 @@ struct DatastoreService: Sendable {
         ]
     }
 
-    /// Gives the other nodes the key of a backup. If that fails, as on a full disk, the key file still opens the backup.
+    /// Replicates a backup's key. If that fails, for example on a full disk, the key file can still decrypt the backup.
     private func share(backupKey key: [UInt8]) async {
         let fingerprint = Digest.sha256(key).prefix(8).hexadecimal
         guard !store.contains(fingerprint, in: Tables.backupKeys) else { return }
         try? await write([Tables.backupKeys.put(key, at: fingerprint)], isSynced: true)
     }
 
-    /// What nobody could add by its own command does not come in with a backup.
+    /// Applies the usual validation to DNS records and routes, so that a restore cannot bypass it.
     private func checkRestored(_ copy: [StoreChange]) throws {
         for record in copy where record.key.bucket == Self.dnsBucket {
             try NameserverService.check(record.key.key, allowsForeign: allowsForeignRecords)
@@ -135,15 +140,16 @@ struct DatastoreService: Sendable {
         let hosts = store.machines.compactMap { store.network(of: $0)?.address }
         for route in routes {
             guard let reason = NodeNetwork.refusal(of: route, hosts: hosts) else { continue }
-            throw RPCError(.invalidArgument, "the backup has a route to \(route.destination): \(reason)")
+            throw RPCError(.invalidArgument, "the backup contains an invalid route to \(route.destination): \(reason)")
         }
     }
 
-    /// A lock would have to hold on every node, also on those that cannot be reached. Without a majority that decides there
-    /// is none that keeps its word, and one that only seems to is worse than none.
+    /// Locks are not supported. A lock would have to hold on unreachable nodes too, which is impossible without a
+    /// quorum, and an unreliable lock is worse than none.
     private var lockMethods: [RPCMethodHandler] {
         let why =
-            "there are no locks: no node could keep the others from writing while the network is split; of two writes of one key the later counts"
+            "locks are not supported, because they cannot be enforced during a network partition; "
+            + "if two clients write the same key, the last write wins"
         return [
             .unary(StellarMethods.Datastore.acquireLock) { (_: DatastoreAcquireLockRequest, _) in
                 throw RPCError(.unimplemented, why)
@@ -156,12 +162,12 @@ struct DatastoreService: Sendable {
 
     // MARK: Buckets
 
-    /// The names of the buckets that were made, as its keys: a bucket is there before it has a key, and after.
+    /// The bucket whose keys are the names of all created buckets, so that an empty bucket still exists.
     private static let directory = "stellar.v1.buckets"
     private static let dnsBucket = Tables.dnsRecords.layout.bucket
 
     private static func reservedContents(of bucket: String) -> String? {
-        bucket == directory ? "the names of buckets" : Tables.reservedContents(of: bucket)
+        bucket == directory ? "the list of buckets" : Tables.reservedContents(of: bucket)
     }
 
     private func isKnown(_ bucket: String) -> Bool {
@@ -176,10 +182,16 @@ struct DatastoreService: Sendable {
 
     private func checkWritable(_ bucket: String, _ key: String, _ value: [UInt8]?) throws {
         if let content = Self.reservedContents(of: bucket) {
-            throw RPCError(.failedPrecondition, "\(bucket) holds \(content), which their own service writes")
+            throw RPCError(
+                .failedPrecondition,
+                "bucket \(bucket) is read-only: it holds \(content), which Stellar manages"
+            )
         }
         if bucket == Self.dnsBucket, let value, StoredRecords.decode(value) == nil {
-            throw RPCError(.invalidArgument, "value: no records of \(key) in JSON; use the nameserver's service")
+            throw RPCError(
+                .invalidArgument,
+                "invalid value for \(key): expected DNS records in JSON; use the Nameserver service instead"
+            )
         }
         if bucket == Self.dnsBucket, value != nil {
             try NameserverService.check(key, allowsForeign: allowsForeignRecords)
@@ -188,7 +200,7 @@ struct DatastoreService: Sendable {
 
     private func write(_ changes: [StoreChange], isSynced: Bool) async throws {
         let written = try await store.write(changes)
-        // As in the original, nodes that cannot be reached do not make it fail.
+        // As in the original Stellar, unreachable nodes do not fail the write.
         if isSynced, let last = written.last { _ = await store.waitConverged(last.stamp, within: Self.syncLimit) }
     }
 }

@@ -3,9 +3,10 @@ import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
 
-/// `stellar.services.events.v1.Events`.
+/// Implements the gRPC service `stellar.services.events.v1.Events`.
 struct EventsService: Sendable {
-    /// What `sctl events` shows. No pattern matches it: such a subscription reads from all nodes.
+    /// The subject of the events that `sctl events` shows. Wildcards do not match it, because subscribing to it reads
+    /// from all nodes.
     static let eventsSubject = "stellar.services.events.v1"
 
     var bus: MessageBus
@@ -21,7 +22,7 @@ struct EventsService: Sendable {
                 .unary(StellarMethods.Events.endpoint) { (_: EventsEndpointRequest, _) -> EventsEndpointResponse in
                     throw RPCError(
                         .unimplemented,
-                        "there is no message server; use Subscribe and Publish of this service"
+                        "Stellar has no separate message server; use this service's Subscribe and Publish methods"
                     )
                 },
                 .serverStreaming(StellarMethods.Events.subscribe) {
@@ -30,11 +31,11 @@ struct EventsService: Sendable {
                     for try await message in try bus.subscribe(to: request.subject) { try await writer.send(message) }
                 },
                 .unary(StellarMethods.Events.publish) { (message: EventsMessage, _) in
-                    // Programs that listen there believe them.
+                    // Subscribers trust that these subjects come from the daemons.
                     guard !message.subject.hasPrefix("stellar.services.") else {
                         throw RPCError(
                             .permissionDenied,
-                            "subjects that begin with stellar.services are for the daemons"
+                            "subjects that start with stellar.services are reserved for Stellar"
                         )
                     }
                     try bus.publish(message)

@@ -5,13 +5,13 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// `stellar.services.health.v1.Health`: this node.
+/// Implements the gRPC service `stellar.services.health.v1.Health`, which reports on this node.
 struct HealthService: Sendable {
     /// When the daemon started, in seconds since 1970.
     var startedAt: Int64
-    /// What does not work on this node at the moment, each in one line.
+    /// Returns this node's current problems, one line each.
     var problems: @Sendable () async -> [String]
-    /// What works, and is likely not meant, each in one line.
+    /// Returns one line for each condition that is probably unintended but does not make the node unhealthy.
     var warnings: @Sendable () async -> [String] = { [] }
     /// nil in an open cluster.
     var admissions: Admissions?
@@ -19,7 +19,7 @@ struct HealthService: Sendable {
     var dataDirectory = "/"
     /// The source of ``HealthNodeHealth/indirectPeers``.
     var gossip: NodeGossip?
-    /// The other live nodes that this one sees.
+    /// Returns the other live nodes that this node sees.
     var peers: @Sendable () async -> [NodeView]
 
     var service: RPCService {

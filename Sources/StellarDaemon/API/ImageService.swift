@@ -153,7 +153,10 @@ struct ImageService: Sendable {
     private func login(_ request: ImagesLoginRequest) async throws {
         let image = try Self.image(in: request.registry)
         guard (1...256).contains(request.user.utf8.count), (1...16 << 10).contains(request.password.utf8.count) else {
-            throw ClusterError(.invalidArgument, "the user must have 1 to 256 bytes, and the password 1 byte to 16 KiB")
+            throw ClusterError(
+                .invalidArgument,
+                "the user name must be 1 to 256 bytes long, and the password 1 byte to 16 KiB"
+            )
         }
         guard Set(store.keys(in: Tables.registryLogins) + [image.domain]).count <= Self.maximumLogins else {
             throw ClusterError(
@@ -212,7 +215,7 @@ struct PeerImagesService: Sendable {
                 },
                 .unary(Methods.keep) { (request: PeerImageName, _) in
                     guard let image = ImageReference(request.name), image.isPushed else {
-                        throw ClusterError(.invalidArgument, "invalid name of a pushed image")
+                        throw ClusterError(.invalidArgument, "invalid name for a pushed image")
                     }
                     try await keeper.keep(image)
                 },

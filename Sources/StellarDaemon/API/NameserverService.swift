@@ -5,11 +5,11 @@ import StellarRPC
 import StellarState
 import SwiftProtobuf
 
-/// `stellar.services.nameserver.v1.Nameserver`: the records that the nameserver answers with.
+/// Implements the gRPC service `stellar.services.nameserver.v1.Nameserver`, which manages DNS records.
 struct NameserverService: Sendable {
     var directory: ServiceDirectory
     var nameserver: NodeNameserver
-    /// Records may be in domains of others.
+    /// Whether records may use names outside the private domains.
     var allowsForeign = false
     var bus = MessageBus()
 
@@ -62,11 +62,11 @@ struct NameserverService: Sendable {
 
     private func create(_ request: NameserverCreateRequest) async throws {
         guard !request.name.isEmpty, request.name.utf8.count <= Self.maximumNameBytes else {
-            throw RPCError(.invalidArgument, "name: \"\(request.name.prefix(80))\" is not a domain name")
+            throw RPCError(.invalidArgument, "invalid DNS name \"\(request.name.prefix(80))\"")
         }
         try Self.check(request.name, allowsForeign: allowsForeign)
         guard !request.records.isEmpty else {
-            throw RPCError(.invalidArgument, "records: \(request.name) needs at least one; Delete removes a name")
+            throw RPCError(.invalidArgument, "no records given for \(request.name); to remove the name, call Delete")
         }
         var made: [Record] = []
         for (index, record) in request.records.enumerated() {
@@ -86,22 +86,25 @@ struct NameserverService: Sendable {
         bus.announce(records: StoredRecords.encode(made), of: request.name, type: 0)
     }
 
-    /// - Throws: FailedPrecondition for a name that others have: every container of the cluster would get the record instead.
+    /// Checks that a record may use this name. A record for a public name would shadow it for every container.
+    ///
+    /// - Throws: `failedPrecondition` if the name is `localhost`, or is public and `allowsForeign` is false.
     static func check(_ name: String, allowsForeign: Bool) throws(RPCError) {
         guard name.lowercased() != "localhost" else {
-            throw RPCError(.failedPrecondition, "localhost is always the machine that asks (RFC 6761)")
+            throw RPCError(.failedPrecondition, "cannot add records for localhost: the name is reserved (RFC 6761)")
         }
         guard !allowsForeign, !PrivateDomain.contains(name) else { return }
         throw RPCError(
             .failedPrecondition,
-            "\(name) may be a name of others; use one in .stellar or .internal, or start the daemon with --foreign-records"
+            "\(name) could be a public DNS name; use a name under .stellar or .internal, or start the daemon with "
+                + "--foreign-records"
         )
     }
 
-    /// RFC 1035, section 2.3.4, as text without the root.
+    /// The maximum length of a DNS name in text form, without the trailing dot (RFC 1035, section 2.3.4).
     private static let maximumNameBytes = 253
 
-    /// nil for UNKNOWN, which stands for every type.
+    /// Returns nil for UNKNOWN, which matches every record type.
     private static func kind(_ type: NameserverRecordType) throws -> Record.Kind? {
         switch type {
         case .unknown: return nil
@@ -112,7 +115,7 @@ struct NameserverService: Sendable {
         case .srv: return .srv
         case .aaaa: return .aaaa
         case .caa: return .caa
-        case .UNRECOGNIZED(let number): throw RPCError(.invalidArgument, "type: \(number) is no record type")
+        case .UNRECOGNIZED(let number): throw RPCError(.invalidArgument, "invalid record type \(number)")
         }
     }
 }

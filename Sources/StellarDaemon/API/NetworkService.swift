@@ -5,7 +5,8 @@ import StellarRPC
 import StellarState
 import SwiftProtobuf
 
-/// `stellar.services.network.v1.Network`: subnets, addresses and routes; `stellar-cni-ipam` is its main client.
+/// Implements the gRPC service `stellar.services.network.v1.Network`, which manages subnets, IP addresses and routes.
+/// Its main client is `stellar-cni-ipam`.
 struct NetworkService: Sendable {
     var addresses: IPAllocator
     var network: NodeNetwork
@@ -42,7 +43,8 @@ struct NetworkService: Sendable {
             .unary(StellarMethods.Network.deallocateSubnet) { (_: NetworkDeallocateSubnetRequest, _) in
                 throw RPCError(
                     .unimplemented,
-                    "a subnet belongs to its node; sctl cluster forget NODE releases the subnet of a node that does not come back"
+                    "subnets cannot be deallocated directly; to release the subnet of a node that is gone for good, "
+                        + "run: sctl cluster forget NODE"
                 )
             },
             .unary(StellarMethods.Network.configure) { (_: NetworkConfigureRequest, _) in

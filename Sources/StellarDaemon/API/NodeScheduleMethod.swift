@@ -6,7 +6,7 @@ import StellarRPC
 import StellarState
 import SwiftProtobuf
 
-/// `Schedule` of `stellar.services.cluster.v1.Cluster`: whether a node gets replicas.
+/// Implements `Schedule` of `stellar.services.cluster.v1.Cluster`, which cordons, uncordons and drains nodes.
 struct NodeScheduleMethod: Sendable {
     var apps: Orchestrator
 
@@ -18,7 +18,10 @@ struct NodeScheduleMethod: Sendable {
             case .uncordon: try await apps.maintenance.setSchedule(of: request.node, nil)
             case .drain: try await apps.maintenance.setSchedule(of: request.node, .draining)
             case .UNRECOGNIZED(let number):
-                throw RPCError(.invalidArgument, "\(number) is no change: 0 none, 1 cordon, 2 uncordon, 3 drain")
+                throw RPCError(
+                    .invalidArgument,
+                    "invalid change \(number): use 0 (none), 1 (cordon), 2 (uncordon) or 3 (drain)"
+                )
             }
             let replicas = try await apps.maintenance.replicas(on: request.node)
             return ClusterScheduleResponse.with { response in

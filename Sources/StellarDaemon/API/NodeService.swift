@@ -6,7 +6,7 @@ import StellarRPCProtobuf
 import StellarRuntime
 import StellarState
 
-/// `stellar.services.runtime.v1.Node`: this node's containers and images.
+/// Implements the gRPC service `stellar.services.runtime.v1.Node` for this node's containers and images.
 struct NodeService: Sendable {
     var runtime: ContainerRuntime
     var port: ContainerdPort
@@ -68,12 +68,12 @@ struct NodeService: Sendable {
         ]
     }
 
-    /// `application` and `container_id` together are a slot's id, as the original's daemons send them.
+    /// As in the original Stellar, `application` and `container_id` together form the replica's id.
     private func create(_ request: RuntimeCreateContainerRequest) async throws {
         let name =
             request.application.isEmpty ? request.containerID : "\(request.application).\(request.containerID)"
         guard let id = ContainerID(name) else {
-            throw RPCError(.invalidArgument, "container id \"\(name)\" is not <app>.<service>.<replica>")
+            throw RPCError(.invalidArgument, "invalid container id \"\(name)\": expected <app>.<service>.<replica>")
         }
         var service = try Service(request.service)
         service.name = id.service

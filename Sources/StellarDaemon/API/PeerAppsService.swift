@@ -36,7 +36,7 @@ struct PeerAppsService: Sendable {
                 },
                 .serverStreaming(StellarMethods.PeerApps.apply) { (request: PeerAppApplyRequest, writer, _) in
                     guard let records = AppRecords(request.records) else {
-                        throw RPCError(.invalidArgument, "the first record is not the revision of an app")
+                        throw RPCError(.invalidArgument, "invalid request: the first record must be an app version")
                     }
                     try await respond(writer) {
                         try await node.apply(records, request.requested ? .requested : .noticed, $0).message
@@ -51,7 +51,7 @@ struct PeerAppsService: Sendable {
     }
 
     private static func id(_ text: String) throws -> ContainerID {
-        guard let id = ContainerID(text) else { throw RPCError(.invalidArgument, "\"\(text)\" is no slot") }
+        guard let id = ContainerID(text) else { throw RPCError(.invalidArgument, "invalid replica id \"\(text)\"") }
         return id
     }
 

@@ -9,16 +9,16 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// `io.stellar.peer.v1.Node`: this node's share of what other nodes do on all nodes.
+/// Implements the gRPC service `io.stellar.peer.v1.Node`, which runs this node's part of cluster-wide operations.
 struct PeerNodeService: Sendable {
     var cluster: ClusterOperations
     var health: HealthService
     var runtime: ContainerRuntime
-    /// Sends a replica of another node no more requests.
+    /// Stops sending requests to a replica on another node.
     var drain: @Sendable (PeerNodeDrainRequest) async -> Void
-    /// The program of this host that has a port.
+    /// Returns the name of the host process that is using a port.
     var holder: @Sendable (PublishedPort) -> String?
-    /// Answers a node that asks for slots, with what is refused.
+    /// Handles another node's lease request, and returns the refused replicas with their current holders.
     var lease: @Sendable ([LeaseClaim], String, MonotonicTime) async -> [ContainerID: String]
 
     var meter: ReplicaMeter?
@@ -116,19 +116,23 @@ struct PeerNodeService: Sendable {
                 }
             },
             .unary(StellarMethods.PeerNode.changeAuthority) { (request: PeerNodeChangeAuthorityRequest, _) in
-                guard let rotation else { throw AccessError(.failedPrecondition, "this node has no authority") }
+                guard let rotation else {
+                    throw AccessError(.failedPrecondition, "this node has no CA because it is not secured")
+                }
                 try await rotation.apply(request)
             },
             .unary(StellarMethods.PeerNode.secure) { (request: PeerNodeSecureRequest, _) in
-                guard let securing else { throw AccessError(.failedPrecondition, "this node is secured already") }
+                guard let securing else { throw AccessError(.failedPrecondition, "this node is already secured") }
                 try await securing.prepare(request)
             },
             .unary(StellarMethods.PeerNode.switchToSecured) { (_: Google_Protobuf_Empty, _) in
-                guard let securing else { throw AccessError(.failedPrecondition, "this node is secured already") }
+                guard let securing else { throw AccessError(.failedPrecondition, "this node is already secured") }
                 try securing.switchOver()
             },
             .unary(StellarMethods.PeerNode.admit) { (request: AccessAdmitRequest, _) in
-                guard let admissions else { throw AccessError(.notFound, "this node admits nobody") }
+                guard let admissions else {
+                    throw AccessError(.notFound, "this node is not secured, so it cannot admit nodes")
+                }
                 try admissions.admit(request.name, code: request.code)
             },
         ]

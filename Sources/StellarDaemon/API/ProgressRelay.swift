@@ -1,13 +1,14 @@
 import StellarSystem
 
-/// Work that says how far it is, beside a reader of any speed.
+/// Runs an operation and streams its progress, without letting a slow reader block it.
 enum ProgressRelay {
-    /// More lines than a slow reader takes are dropped, oldest first; the outcome always arrives.
+    /// The buffer size. If the reader falls further behind, the oldest lines are dropped. The outcome is never dropped.
     static let maximumLines = 1024
 
-    /// Runs `work`, and sends what it says while it says it.
+    /// Runs `work` and passes each progress line to `send` as it is reported.
     ///
-    /// - Parameter heartbeat: What is sent besides, at once and then so often, that the reader knows that there is somebody.
+    /// - Parameter heartbeat: A line that is sent immediately and then periodically, to show that the work is still
+    ///   running.
     static func run<Line: Sendable, Outcome: Sendable>(
         _ work: @escaping @Sendable (@escaping @Sendable (Line) -> Void) async throws -> Outcome,
         heartbeat: (line: Line, every: Duration, clock: HostClock)? = nil,

@@ -7,7 +7,7 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// `stellar.services.proxy.v1.Proxy`: this node's proxy.
+/// Implements the gRPC service `stellar.services.proxy.v1.Proxy` for this node's proxy.
 struct ProxyService: Sendable {
     /// How long a deploy waits for a node's proxy to apply it.
     private static let applyLimit = Duration.seconds(5)
@@ -149,7 +149,7 @@ struct ProxyService: Sendable {
                             message.status = ProxyUpstream.up
                             message.latency = Google_Protobuf_Duration(clamping: latency)
                         case .failure(let error): message.status = error.reason
-                        case nil: message.status = "not tried"
+                        case nil: message.status = "not checked"
                         }
                     }
                 }
@@ -199,7 +199,7 @@ private enum UpstreamCheck {
         var reason: String
     }
 
-    /// How many connections at one time.
+    /// The maximum number of concurrent connections.
     private static let maximumAtOnce = 64
 
     static func latencies(

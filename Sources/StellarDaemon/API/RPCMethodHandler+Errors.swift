@@ -3,7 +3,7 @@ import StellarRPCProtobuf
 import SwiftProtobuf
 
 extension RPCMethodHandler {
-    /// A unary method whose errors, of any part of the daemon, become the status of the call.
+    /// Creates a unary handler that converts any daemon error to a gRPC status.
     static func unary<Request: Message, Response: Message>(
         _ method: RPCMethod,
         _ body: @escaping @Sendable (Request, Caller) async throws -> Response
@@ -14,7 +14,7 @@ extension RPCMethodHandler {
         }
     }
 
-    /// The same for a method that responds with `Empty`.
+    /// Creates a unary handler that responds with `Empty`.
     static func unary<Request: Message>(
         _ method: RPCMethod,
         _ body: @escaping @Sendable (Request, Caller) async throws -> Void
@@ -25,7 +25,7 @@ extension RPCMethodHandler {
         }
     }
 
-    /// The same for a method that acts for its client (``Requester/current``).
+    /// Creates a unary handler that runs with ``Requester/current`` set to its client.
     static func unary<Request: Message, Response: Message>(
         _ method: RPCMethod,
         checkedBy permissions: Permissions,
@@ -39,7 +39,7 @@ extension RPCMethodHandler {
         }
     }
 
-    /// The same for a method that acts for its client and responds with `Empty`.
+    /// Creates a unary handler that runs with ``Requester/current`` set to its client and responds with `Empty`.
     static func unary<Request: Message>(
         _ method: RPCMethod,
         checkedBy permissions: Permissions,
@@ -51,7 +51,7 @@ extension RPCMethodHandler {
         }
     }
 
-    /// The same for a method with a stream of responses.
+    /// Creates a server-streaming handler that converts any daemon error to a gRPC status.
     static func serverStreaming<Request: Message, Response: Message>(
         _ method: RPCMethod,
         _ body: @escaping @Sendable (Request, RPCResponseWriter<Response>, RPCServerCall) async throws -> Void
@@ -63,7 +63,7 @@ extension RPCMethodHandler {
         }
     }
 
-    /// The same for a method with streams both ways.
+    /// Creates a bidirectional streaming handler that converts any daemon error to a gRPC status.
     static func bidirectional<Request: Message, Response: Message>(
         _ method: RPCMethod,
         _ body:
@@ -76,7 +76,7 @@ extension RPCMethodHandler {
     }
 }
 
-/// Turns any error of the daemon into the status of a call.
+/// Runs `body` and converts any error to a gRPC status.
 private func withStatus<Result>(_ body: () async throws -> Result) async throws -> Result {
     do {
         return try await body()

@@ -2,7 +2,7 @@ import StellarAPI
 import StellarRPC
 import StellarRPCProtobuf
 
-/// `stellar.services.replica.v1.Replicas`.
+/// Implements the gRPC service `stellar.services.replica.v1.Replicas`.
 struct ReplicaService: Sendable {
     var logs: ReplicaLogs
     var events: ReplicaLogs

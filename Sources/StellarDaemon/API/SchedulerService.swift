@@ -3,7 +3,8 @@ import StellarCore
 import StellarOrchestrator
 import StellarRPC
 
-/// `stellar.services.scheduler.v1.Scheduler`: placement as a pure function.
+/// Implements the gRPC service `stellar.services.scheduler.v1.Scheduler`, which computes placements without side
+/// effects.
 struct SchedulerService: Sendable {
     var service: RPCService {
         RPCService(

@@ -38,7 +38,7 @@ struct SecretService: Sendable {
     private func set(_ request: SecretsSetRequest, _ progress: @escaping ProgressHandler) async throws {
         let (app, name) = try Self.parse(request.name)
         guard request.generate == request.value.isEmpty else {
-            throw AppError(.invalidArgument, "give either a value or generate")
+            throw AppError(.invalidArgument, "provide a value or ask for a generated one, but not both")
         }
         var random = RandomSource.system
         let value = request.generate ? Array(AppSecrets.text(random.bytes(32)).utf8) : Array(request.value)
@@ -51,7 +51,7 @@ struct SecretService: Sendable {
         let desired = apps.context.cache.current.apps
         var names = Set(apps.context.store.keys(in: Tables.secrets).map(\.parent)).union(desired.keys)
         if !app.isEmpty {
-            if let problem = Name.problem(with: app) { throw AppError(.invalidArgument, "the app name \(problem)") }
+            if let problem = Name.problem(with: app) { throw AppError(.invalidArgument, "app: \(problem)") }
             try caller.checkApps([app])
             names = [app]
         }
@@ -72,7 +72,7 @@ struct SecretService: Sendable {
     private static func parse(_ text: String) throws -> (app: String, name: String) {
         let parts = text.split(separator: ".", maxSplits: 1, omittingEmptySubsequences: false).map(String.init)
         guard parts.count == 2, Name.problem(with: parts[0]) == nil else {
-            throw AppError(.invalidArgument, "name a secret as APP.NAME, such as shop.db_password")
+            throw AppError(.invalidArgument, "invalid secret name: use APP.NAME, such as shop.db_password")
         }
         if let problem = Secret.problem(withName: parts[1]) { throw AppError(.invalidArgument, problem) }
         return (parts[0], parts[1])

@@ -4,7 +4,7 @@ import StellarRPCProtobuf
 import StellarState
 import StellarStore
 
-/// `io.stellar.peer.v1.Store`: how other nodes compare their store with this one's.
+/// Implements the gRPC service `io.stellar.peer.v1.Store`, which other nodes call to sync their stores with this one.
 struct StoreExchangeService: Sendable {
     var store: ReplicatedStore
 

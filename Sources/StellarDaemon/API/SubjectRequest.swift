@@ -1,6 +1,7 @@
 import StellarAPI
 
-/// A request that says what it is about, for the daemon's log and the events. The list is explicit, as other fields can be secret.
+/// A request that names its target for the daemon's log and for events. Conformances are listed explicitly, because
+/// other fields may contain secrets.
 protocol SubjectRequest {
     var subject: String { get }
 }

@@ -3,7 +3,7 @@ import StellarRPC
 import StellarRuntime
 import SwiftProtobuf
 
-/// `stellar.services.version.v1.Version`: the daemon's version and that of its containerd.
+/// Implements the gRPC service `stellar.services.version.v1.Version`, which reports the daemon and containerd versions.
 struct VersionService: Sendable {
     var runtime: ContainerRuntime
 

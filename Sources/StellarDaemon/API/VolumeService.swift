@@ -63,7 +63,9 @@ struct VolumeService: Sendable {
     private var transfers: [RPCMethodHandler] {
         [
             transfer(Methods.copy) { request, progress in
-                guard !request.node.isEmpty else { throw AppError(.invalidArgument, "name the node to copy to") }
+                guard !request.node.isEmpty else {
+                    throw AppError(.invalidArgument, "specify the node to copy the volume to")
+                }
                 return try await commands.copy(request.name, to: request.node, progress)
             },
             transfer(Methods.move) { try await commands.move($0.name, to: $0.node.nonEmpty, $1) },

@@ -1,30 +1,30 @@
 import StellarAPI
 import Synchronization
 
-/// The certificates of nodes that were accepted since the store last changed.
+/// Caches the node certificates that were accepted since the store last changed.
 ///
-/// One command can call each node, and to check the caller's certificate takes as long as the encryption. For a node, the result
-/// depends on the store alone, so a revocation still counts from the next call on.
+/// A single command can call every node, and checking the caller's certificate costs as much as the encryption. For
+/// nodes the result depends only on the store, so a revocation still takes effect on the next call.
 final class AcceptedNodes: Sendable {
     private struct State {
         var revision = 0
         var fingerprints: Set<String> = []
     }
 
-    /// Two for each node of a large cluster. Beyond it, certificates are checked for each call.
+    /// Two entries per node in a large cluster. Certificates that do not fit are checked on every call.
     static let capacity = 1024
 
     private let revision: @Sendable () -> Int
     private let state = Mutex(State())
 
-    /// - Parameter revision: grows with each change of the store.
+    /// - Parameter revision: Returns a number that increases with every change to the store.
     init(revision: @escaping @Sendable () -> Int) { self.revision = revision }
 
-    /// The role of the certificate with this fingerprint; nil if it has none.
+    /// Returns the role of the certificate with this fingerprint, or nil if it has none.
     ///
-    /// - Parameter check: finds it out, unless the certificate is known.
+    /// - Parameter check: Determines the role on a cache miss.
     func role(of fingerprint: String, check: () -> AccessRole?) -> AccessRole? {
-        // Before the check, whose result is out of date if the store changes meanwhile.
+        // Read the revision first, so that a store change during the check invalidates the result.
         let now = revision()
         if state.withLock({ $0.revision == now && $0.fingerprints.contains(fingerprint) }) { return .node }
         let role = check()

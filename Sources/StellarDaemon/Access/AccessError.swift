@@ -1,6 +1,6 @@
 import StellarState
 
-/// Why something about access to the cluster cannot be done.
+/// An error in an access control operation.
 struct AccessError: DomainError {
     var code: ErrorCode
     var message: String

@@ -1,12 +1,12 @@
 import StellarSystem
 
-/// What a node of a secured cluster has to do with access.
+/// The access control components of a node in a secured cluster.
 struct AccessParts: Sendable {
     var identity: NodeIdentity
     var records: AccessRecords
     var admissions: Admissions
     var gossipKeys: GossipKeys
-    /// Rings when the certificates of the old authority count no more.
+    /// Fires when a CA rotation finishes and certificates from the old CA are no longer valid.
     let rotated = Alarm()
 
     var credentials: Credentials { Credentials(identity: identity, records: records) }

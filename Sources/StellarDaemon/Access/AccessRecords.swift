@@ -5,9 +5,9 @@ import StellarState
 import StellarStore
 import SwiftProtobuf
 
-/// What the store has about access: the admission window, tokens, credentials, and certificates that are refused.
+/// Reads and writes the store's access control records: admission windows, tokens, credentials and revocations.
 struct AccessRecords: Sendable {
-    /// Clocks of nodes differ; a window is open this much earlier than it begins.
+    /// The allowed clock skew in seconds. A window counts as open this long before its start time.
     private static let clockTolerance: Int64 = 300
 
     var store: any StorePort
@@ -42,7 +42,7 @@ struct AccessRecords: Sendable {
         try await openWindow(.manual, length: 0, now: 0)
     }
 
-    /// When the gossip key was changed last, in seconds since 1970; nil where nobody knows.
+    /// The time of the last gossip key rotation, in seconds since 1970; nil if unknown.
     var gossipKeyTime: Int64? { store.get(.only, from: Tables.gossipKeyTime) }
 
     func setGossipKeyTime(_ now: Int64) async throws {
@@ -52,15 +52,16 @@ struct AccessRecords: Sendable {
     func token(_ id: String) -> AccessToken? { store.get(id, from: Tables.joinTokens) }
     func allTokens() -> [AccessToken] { store.rows(in: Tables.joinTokens).map(\.value) }
 
-    /// - Parameter token: nil deletes it.
+    /// - Parameter token: The new value, or nil to delete the token.
     func setToken(_ id: String, _ token: AccessToken?) async throws {
         try await store.write([Tables.joinTokens.put(token, at: id)])
     }
 
-    /// Nodes, people and programs, by name.
+    /// Returns the credentials of all nodes and clients, ordered by role and name.
     func allCredentials() -> [AccessCredential] { store.rows(in: Tables.credentials).map(\.value) }
 
-    /// The keys that a node may have: one, unless two sides of a split admitted its name.
+    /// Returns a node's public keys. There is only one, unless both sides of a network partition admitted the same
+    /// name.
     func publicKeys(of node: String, in cluster: String) -> [[UInt8]] {
         let found = store.rows(in: Tables.credentials, prefix: "\(AccessRole.node.rawValue)/\(node)/").map(\.value)
         return found.filter { $0.name == node && $0.cluster == cluster }.map { Array($0.publicKey) }
@@ -70,12 +71,12 @@ struct AccessRecords: Sendable {
         try await store.write([Tables.credentials.put(credential, at: Self.key(of: credential))])
     }
 
-    /// For a certificate that counts no longer by itself.
+    /// Removes the record of a certificate that is already invalid, without revoking it.
     func remove(_ credential: AccessCredential) async throws {
         try await store.write([Tables.credentials.delete(Self.key(of: credential))])
     }
 
-    /// All nodes refuse the certificate from now on.
+    /// Revokes a certificate on all nodes.
     func revoke(_ credential: AccessCredential) async throws {
         try await store.write([
             Tables.revokedCertificates.put(credential.name, at: credential.fingerprint),
@@ -117,7 +118,7 @@ struct AccessRecords: Sendable {
         return store.get(key, from: Tables.credentials)?.fingerprint == fingerprint
     }
 
-    /// Whether people removed a node: no node serves it or calls it, until it is admitted again.
+    /// Whether an operator removed the node. Other nodes neither serve nor call it until it is admitted again.
     func isRemoved(_ node: String) -> Bool { store.contains(node, in: Tables.removedNodes) }
 
     /// Whether a node of this name is or was part of the cluster.
@@ -138,7 +139,7 @@ struct AccessRecords: Sendable {
     }
 
     private static func key(of credential: AccessCredential) -> String {
-        // A renewed one does not take the place of the one before, which still counts.
+        // The fingerprint keeps a renewed credential from overwriting the previous one, which is still valid.
         "\(credential.role)/\(credential.name)/\(credential.fingerprint.prefix(8))"
     }
 

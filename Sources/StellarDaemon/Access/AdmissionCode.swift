@@ -2,15 +2,17 @@ import StellarAPI
 import StellarRPC
 import StellarSystem
 
-/// The code that a new node and the node that it asked compute alike, and that a person compares: `K7QF-2M9D`.
+/// A short code, such as `K7QF-2M9D`, that the joining node and the admitting node each compute for an operator to
+/// compare.
 ///
-/// It covers the authority's certificate, the new node's key, and a nonce of each side. The new node commits to its nonce
-/// before it knows the other one. So someone between the two cannot search for keys that give both the same code: each try is
-/// a new request, and one of 2^40 succeeds (RFC 6189, section 4.4.1.1, does the same for telephones).
+/// It is derived from the CA certificate, the joining node's key, and a nonce from each side. The joining node commits
+/// to its nonce before it learns the other one, so a man in the middle cannot search offline for keys that give both
+/// sides the same code. Each guess needs a new request and succeeds with probability 2^-40. ZRTP uses the same
+/// technique (RFC 6189, section 4.4.1.1).
 struct AdmissionCode: Sendable, Hashable {
     static let nonceBytes = 32
 
-    /// 8 letters with a dash between them.
+    /// Two groups of four characters, separated by a dash.
     let text: String
 
     init(authority: CertificateAuthority, publicKey: [UInt8], nonces: (host: [UInt8], node: [UInt8])) {
@@ -27,10 +29,10 @@ struct AdmissionCode: Sendable, Hashable {
         return random.bytes(nonceBytes)
     }
 
-    /// What the new node sends before its nonce.
+    /// Returns the hash that the joining node sends before it reveals its nonce.
     static func commitment(to nonce: [UInt8]) -> [UInt8] { Digest.sha256(nonce) }
 
-    /// Whether a person typed this code, with or without the dash, in any case.
+    /// Whether the user's input matches this code, ignoring case, dashes and whitespace.
     func matches(_ typed: String) -> Bool {
         let bytes = Base32.bytes(typed.filter { $0 != "-" && !$0.isWhitespace })
         return bytes != nil && bytes == Base32.bytes(text.filter { $0 != "-" })

@@ -10,30 +10,30 @@ import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
-/// Admits hosts to the cluster as nodes: with a token, in the admission window, or when a person says so.
+/// Admits new nodes to the cluster: with a token, during the admission window, or after an operator approves them.
 ///
 /// ```
 ///  new host                              this node
 ///  key, commitment, token  ──▶
 ///                          ◀──  nonce
 ///  nonce                   ──▶           both compute the code
-///                          ◀──  code     only if a person must decide
+///                          ◀──  code     only if an operator must approve
 ///                          ◀──  certificate, authority, gossip keys
 /// ```
 final class Admissions: Sendable {
     typealias Requests = RPCRequests<AccessJoinRequest>
     typealias Responses = RPCResponseWriter<AccessJoinResponse>
 
-    /// Hosts that wait for a person, at this node. More than anyone installs at the same time; each costs an open call.
+    /// The maximum number of hosts that can wait for approval at this node. Each one holds a call open.
     static let maximumWaiting = 64
-    /// Of one address: a few hosts behind a NAT.
+    /// The maximum number of waiting hosts per IP address. It allows for a few hosts behind a NAT.
     static let maximumWaitingOfAddress = 8
-    /// A host that waits asks again after this time, so that an open call is no older.
+    /// The maximum duration of a waiting call. The host then sends a new request.
     static let waitLimit = Duration.seconds(3600)
-    /// Two round trips.
+    /// The timeout for the handshake, which takes two round trips.
     static let greetingLimit = Duration.seconds(10)
 
-    /// How often a waiting host is compared with the admission window, which a person may open for it.
+    /// How often to check whether an operator has opened the admission window for a waiting host.
     private static let windowPeriod = Duration.seconds(1)
 
     private struct Waiting: Sendable {
@@ -47,9 +47,9 @@ final class Admissions: Sendable {
     private let records: AccessRecords
     private let mode: DaemonConfiguration.Admission
     private let keys: @Sendable () async -> [GossipKey]
-    /// The state in gossip of a node with this name; nil without one.
+    /// Returns the gossip state of the node with this name, or nil if there is none.
     private let state: @Sendable (String) async -> ClusterMember.State?
-    /// Whether the admission window is for a caller (``NearbyHosts``).
+    /// Whether a caller is eligible for the admission window (``NearbyHosts``).
     private let isNear: @Sendable (Caller) -> Bool
     private let events: EventLog?
     private let clock: HostClock
@@ -74,17 +74,17 @@ final class Admissions: Sendable {
         (self.keys, self.state, self.isNear, self.logger) = (keys, state, isNear, logger)
     }
 
-    // MARK: A host that asks
+    // MARK: Join and login requests
 
     func join(_ requests: Requests, _ responses: Responses, _ caller: Caller) async throws {
         let address = try count(caller)
         let (hello, nonces) = try await greet(requests, responses)
         let (authority, key) = (try identity.authority, Array(hello.publicKey))
-        // The rotation does not know this host, which would go on trusting the old authority.
+        // A rotation in progress does not include this host, so it would keep trusting the old CA.
         guard !authority.isInRotation else {
             throw AccessError(
                 .unavailable,
-                "the cluster is changing its authority; if that failed, repeat: sctl cluster rotate"
+                "the cluster is rotating its CA; if the rotation failed, run it again: sctl cluster rotate"
             )
         }
         let code = AdmissionCode(authority: authority, publicKey: key, nonces: nonces)
@@ -93,16 +93,19 @@ final class Admissions: Sendable {
             try await responses.send(.with { $0.code = code.text })
             try await wait(for: hello.name, code, caller, address)
         }
-        // Another host can have taken the name while this one waited.
+        // Another host may have taken the name during the wait.
         try await check(hello.name)
         guard try identity.authority.certificate == authority.certificate else {
-            throw AccessError(.aborted, "the cluster has a new authority, and so this host gets a new code")
+            throw AccessError(
+                .aborted,
+                "the cluster's CA changed; this node must ask to join again and will get a new code"
+            )
         }
         logger.notice(
             "admitted a node",
             metadata: ["node": "\(hello.name)", "address": "\(address)", "reason": "\(reason)"]
         )
-        events?.add(CallLog.subject, "admitted the node \(hello.name) at \(address): \(reason)")
+        events?.add(CallLog.subject, "admitted node \(hello.name) at \(address): \(reason)")
         try await records.setRemoved(hello.name, false)
         let own = AccessIdentity(cluster: identity.own.cluster, role: .node, name: hello.name)
         let expiry = identity.clock.now.expiry
@@ -121,31 +124,33 @@ final class Admissions: Sendable {
         )
     }
 
-    /// Gives the login that a token stands for.
+    /// Exchanges a login token for credentials.
     func login(token: String, _ caller: Caller) async throws -> AccessGrantResponse {
         let address = try count(caller)
         let known = try await use(JoinToken(token), forLogin: true)
         logger.notice(
-            "gave a login",
+            "issued a login",
             metadata: ["name": "\(known.login.name)", "address": "\(address)", "token": "\(known.id)"]
         )
-        events?.add(CallLog.subject, "gave the login \(known.login.name) to \(address): token \(known.id)")
+        events?.add(CallLog.subject, "issued login \(known.login.name) to \(address): token \(known.id)")
         return try await Credentials(identity: identity, records: records).grant(known.login, by: known.createdBy)
     }
 
-    /// Counts the request of a stranger.
+    /// Requires TLS and applies the rate limit to an unauthenticated request.
     ///
-    /// - Returns: its address.
+    /// - Returns: The caller's IP address.
     private func count(_ caller: Caller) throws -> String {
-        guard caller.usesTLS else { throw AccessError(.failedPrecondition, "use TLS: the response has keys") }
+        guard caller.usesTLS else {
+            throw AccessError(.failedPrecondition, "this call requires TLS because the response contains keys")
+        }
         let address = HostPort(caller.address)?.host ?? caller.address
         guard rate.withLock({ $0.allows(address, now: clock.now) }) else {
-            throw AccessError(.resourceExhausted, "too many hosts ask to be admitted; try again in a moment")
+            throw AccessError(.resourceExhausted, "too many join and login requests; try again in a moment")
         }
         return address
     }
 
-    /// Learns who asks, within a limit: everyone can open this call.
+    /// Performs the handshake. It has a timeout because anyone can open this call.
     private func greet(
         _ requests: Requests,
         _ responses: Responses
@@ -154,7 +159,7 @@ final class Admissions: Sendable {
             group.addTask {
                 var messages = requests.makeAsyncIterator()
                 guard case .hello(let hello)? = try await messages.next()?.step else {
-                    throw AccessError(.invalidArgument, "the first message is a hello")
+                    throw AccessError(.invalidArgument, "invalid join request: the first message must be a hello")
                 }
                 try Self.validate(hello)
                 let own = AdmissionCode.nonce()
@@ -162,12 +167,14 @@ final class Admissions: Sendable {
                 guard case .nonce(let nonce)? = try await messages.next()?.step,
                     nonce.count == AdmissionCode.nonceBytes,
                     AdmissionCode.commitment(to: Array(nonce)) == Array(hello.commitment)
-                else { throw AccessError(.invalidArgument, "the nonce is not the one of the commitment") }
+                else {
+                    throw AccessError(.invalidArgument, "invalid join request: the nonce does not match its commitment")
+                }
                 return (hello, (Array(nonce), own))
             }
             group.addTask {
                 try await self.clock.sleep(for: Self.greetingLimit)
-                throw AccessError(.deadlineExceeded, "the host did not say who it is")
+                throw AccessError(.deadlineExceeded, "timed out waiting for the joining node to identify itself")
             }
             defer { group.cancelAll() }
             guard let greeted = try await group.next() else { throw CancellationError() }
@@ -175,9 +182,9 @@ final class Admissions: Sendable {
         }
     }
 
-    /// A host that cannot have a certificate must not wait for a person.
+    /// Validates the request early, so that a host that could never get a certificate does not wait for approval.
     static func validate(_ hello: AccessJoinRequest.Hello) throws(AccessError) {
-        guard NodeName.isValid(hello.name) else { throw AccessError(.invalidArgument, "name is no name of a node") }
+        guard NodeName.isValid(hello.name) else { throw AccessError(.invalidArgument, "invalid node name") }
         do {
             _ = try PublicKey(Array(hello.publicKey))
         } catch {
@@ -186,17 +193,17 @@ final class Admissions: Sendable {
     }
 
     private func check(_ name: String) async throws {
-        // A suspect one may refute it, and would have lost its key for good.
+        // A suspect node may still be alive, and admitting its name again would revoke its key for good.
         guard name != identity.own.name, ![.alive, .suspect].contains(await state(name)) else {
             throw AccessError(
                 .alreadyExists,
-                "there is a live node named \(name); choose another name with --node-name, or, to replace that node, stop it "
-                    + "and then approve this host with sctl cluster admit"
+                "a live node named \(name) already exists; choose another name with --node-name. To replace that node, "
+                    + "stop it and then approve this one with sctl cluster admit."
             )
         }
     }
 
-    /// - Returns: why the host is admitted, for the log.
+    /// - Returns: The reason for the admission, for the log.
     private func reason(
         for hello: AccessJoinRequest.Hello,
         _ caller: Caller,
@@ -206,12 +213,12 @@ final class Admissions: Sendable {
         if mode == .token {
             throw AccessError(
                 .permissionDenied,
-                "this cluster admits hosts only with a token; make one with: sctl cluster token create"
+                "this cluster requires a join token; create one with: sctl cluster token create"
             )
         }
         if await windowAdmits(hello.name, from: caller) { return "admission window" }
         try await wait()
-        return "a person, or a new admission window"
+        return "approved by an operator or a new admission window"
     }
 
     /// Whether the admission window admits a host. It never admits a known name, because the host would take over that node.
@@ -233,13 +240,13 @@ final class Admissions: Sendable {
             + "can join and control the cluster; to close it: sctl cluster admission close"
     }
 
-    /// Takes one use of a token.
+    /// Validates a token and consumes one use.
     ///
-    /// Two nodes that cannot reach each other can each take the last one.
+    /// During a network partition, both sides can consume the last use.
     private func use(_ token: JoinToken, forLogin: Bool) async throws -> AccessToken {
         let refused = AccessError(
             .permissionDenied,
-            "the token is unknown, used up, expired or not for a \(forLogin ? "login" : "node"); make another one"
+            "the token is unknown, used up, expired or not a \(forLogin ? "login" : "join") token; create a new one"
         )
         return try await turn.withLock(token.id) {
             guard token.isFor(try identity.authority), var known = records.token(token.id),
@@ -266,10 +273,10 @@ final class Admissions: Sendable {
             waiting[id] = host
             return host.change
         }
-        guard let change else { throw AccessError(.resourceExhausted, "too many hosts wait to be admitted") }
+        guard let change else { throw AccessError(.resourceExhausted, "too many nodes are waiting to be admitted") }
         defer { waiting.withLock { _ = $0.removeValue(forKey: id) } }
         logger.notice(
-            "a host waits to be admitted",
+            "a node is waiting to be admitted",
             metadata: [
                 "node": "\(name)", "address": "\(address)", "command": "sctl cluster admit \(name) \(code.text)",
             ]
@@ -282,26 +289,28 @@ final class Admissions: Sendable {
             await change.wait()
         }
         try Task.checkCancellation()
-        throw AccessError(.deadlineExceeded, "nobody admitted \(name)")
+        throw AccessError(.deadlineExceeded, "timed out waiting for an operator to admit \(name)")
     }
 
-    // MARK: A person who decides
+    // MARK: Operator approval
 
-    /// The hosts that asked this node.
+    /// Returns the hosts that are waiting for approval at this node, oldest first.
     func waitingHosts() -> [AccessWaitingHost] {
         waiting.withLock { $0.values.map(\.host) }.sorted { ($0.since.seconds, $0.name) < ($1.since.seconds, $1.name) }
     }
 
     /// Admits the host with this name and code.
     ///
-    /// - Throws: ``AccessError``: NotFound where no host with this name waits here; InvalidArgument for another code.
+    /// - Throws: ``AccessError``: `notFound` if no host with this name is waiting here, or `invalidArgument` if the
+    ///   code does not match.
     func admit(_ name: String, code: String) throws {
         let found = waiting.withLock { $0.filter { $0.value.host.name == name } }
-        guard !found.isEmpty else { throw AccessError(.notFound, "no host named \(name) waits to be admitted") }
+        guard !found.isEmpty else { throw AccessError(.notFound, "no node named \(name) is waiting to be admitted") }
         guard let (id, host) = found.first(where: { $0.value.code.matches(code) }) else {
             throw AccessError(
                 .invalidArgument,
-                "the code does not match the request from \(name); if that host's log does show \(code), its connection is being intercepted, so do not admit it"
+                "the code does not match the request from \(name); if that node's log does show \(code), its "
+                    + "connection is being intercepted, so do not admit it"
             )
         }
         waiting.withLock { $0[id]?.isAdmitted = true }

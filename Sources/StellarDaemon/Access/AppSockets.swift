@@ -4,7 +4,7 @@ import StellarRPC
 import StellarState
 import StellarSystem
 
-/// Serves the API on each ``AppSocket`` of this node, for as long as its app asks for it.
+/// Serves the API on this node's ``AppSocket``s for as long as their apps request API access.
 actor AppSockets {
     /// Returns a server that listens at a path.
     typealias Listen = @Sendable (_ path: String) async throws -> RPCServer
@@ -19,10 +19,11 @@ actor AppSockets {
         (self.stateDirectory, self.cache) = (stateDirectory, cache)
     }
 
-    /// The services exist later than the reconciler, which needs this.
+    /// Sets the server factory. This is not an initializer argument because the services are created after the
+    /// reconciler, which depends on this actor.
     func serve(with listen: @escaping Listen) { self.listen = listen }
 
-    /// Returns when the socket listens.
+    /// Opens a socket, and returns once it is listening.
     func open(_ socket: AppSocket) async throws {
         try await turn.withUncancelledLock(0) { try await self.openInTurn(socket) }
     }
@@ -30,7 +31,7 @@ actor AppSockets {
     private func openInTurn(_ socket: AppSocket) async throws {
         guard servers[socket] == nil, let listen else { return }
         let (folder, path) = (socket.folder(in: stateDirectory), socket.path(in: stateDirectory))
-        // For all users of the container, and no user of the host.
+        // Every user in the container may connect. The parent directory keeps the host's users out.
         try Disk.makeDirectory(AppSocket.parent(in: stateDirectory), mode: 0o700)
         try Disk.makeDirectory(folder)
         unlink(path)
@@ -38,7 +39,8 @@ actor AppSockets {
         guard chmod(folder, 0o755) == 0, chmod(path, 0o666) == 0 else { throw Disk.failure("share", path) }
     }
 
-    /// Opens the sockets of containers that an earlier daemon started, and ends those that no app has any more, with their calls.
+    /// Reopens the sockets of containers that an earlier daemon started. Closes the sockets that no app uses any more,
+    /// and ends their calls.
     func update() async throws {
         try await turn.withUncancelledLock(0) { try await self.updateInTurn() }
     }
@@ -52,7 +54,7 @@ actor AppSockets {
                 continue
             }
             await servers.removeValue(forKey: socket)?.shutdown(grace: .zero)
-            // A container that a rollback keeps needs the folder that it has.
+            // Keep the directory while the app exists: a container that survives a rollback still has it mounted.
             if forms.isEmpty, cache.store.hasSynced { try Disk.removeDirectory(socket.folder(in: stateDirectory)) }
         }
     }

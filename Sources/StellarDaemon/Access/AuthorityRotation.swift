@@ -5,8 +5,8 @@ import StellarStore
 import StellarSystem
 import SwiftProtobuf
 
-/// Gives the cluster a new authority, so that no certificate of the old one counts any more. Each node also
-/// encrypts its database with a new key.
+/// Replaces the cluster's CA, which invalidates all certificates from the old one. Each node also re-encrypts its
+/// database with a new key.
 ///
 /// ```
 ///            accepted     signs
@@ -16,33 +16,34 @@ import SwiftProtobuf
 /// 3. finish  new          new
 /// ```
 ///
-/// Each step begins when all nodes have done the one before, so at no time does one node refuse another. After a failure the
-/// command can be repeated: it begins with another new authority.
+/// A step starts only after all nodes have finished the previous one, so nodes never reject each other. After a
+/// failure, the command can be run again and starts over with another new CA.
 struct AuthorityRotation: Sendable {
     typealias Step = PeerNodeChangeAuthorityRequest.Step
 
-    /// Between two steps: the nodes read their files again when they connect, at most each second.
+    /// The delay between steps. Nodes reload their certificate files when they connect, at most once per second.
     private static let pause = Duration.seconds(2)
 
     var credentials: Credentials
     var cluster: ClusterOperations
-    /// Woken when only the new authority counts on this node.
+    /// Woken once this node accepts only the new CA.
     var finished: Alarm
 
     func run() async throws {
         // Otherwise the holder of the old key could join and get the new one.
         try await credentials.records.closeWindow()
-        // This includes a node whose daemon was stopped. It could not come back with a certificate of the old authority.
+        // This includes stopped nodes, which could not rejoin with a certificate from the old CA.
         let unavailable = await nodes().filter { !$0.isAvailable }
         guard unavailable.isEmpty else {
             throw AccessError(
                 .failedPrecondition,
-                "\(unavailable.map(\.standing).joined(separator: "; ")); each node must get the new authority: start it, or remove it"
+                "\(unavailable.map(\.standing).joined(separator: "; ")); every node must receive the new CA, so start "
+                    + "or remove the unavailable nodes first"
             )
         }
         let identity = credentials.identity
         let new = try CertificateAuthority.make(cluster: identity.own.cluster)
-        // One that is granted from now on may be of the new authority: it stays in the list, where people can revoke it.
+        // A login granted after this point may come from the new CA, so it must stay listed to be revocable.
         let logins = credentials.records.allCredentials().filter { $0.role != AccessRole.node.rawValue }
         for step in [Step.accept, .use, .finish] {
             let request = PeerNodeChangeAuthorityRequest.with {
@@ -54,7 +55,10 @@ struct AuthorityRotation: Sendable {
                 there: { try await $0.changeAuthority(request) }
             )
             if let failure = shares.firstFailure() {
-                throw AccessError(.unavailable, "\(failure); both authorities count until you repeat this")
+                throw AccessError(
+                    .unavailable,
+                    "\(failure); the old and the new CA both stay valid until you run this command again"
+                )
             }
             try await cluster.clock.sleep(for: Self.pause)
         }
@@ -62,18 +66,19 @@ struct AuthorityRotation: Sendable {
         for login in logins { try await credentials.records.remove(login) }
     }
 
-    /// Those that need the new authority. Gossip knows a removed node until it is forgotten.
+    /// Returns the nodes that need the new CA. Removed nodes are skipped, although gossip lists them until they are
+    /// forgotten.
     private func nodes() async -> [NodeView] {
         await cluster.nodes().filter { $0.isSelf || !credentials.records.isRemoved($0.id) }
     }
 
-    /// This node's share of a step.
+    /// Applies one step on this node.
     func apply(_ request: PeerNodeChangeAuthorityRequest) async throws {
         let (identity, new) = (
             credentials.identity, CertificateAuthority(certificate: request.certificate, key: request.key)
         )
         guard !new.fingerprint.isEmpty else {
-            throw AccessError(.invalidArgument, "certificate: not a certificate in PEM")
+            throw AccessError(.invalidArgument, "invalid certificate: expected PEM")
         }
         let old = try identity.authority
         switch request.step {
@@ -91,12 +96,12 @@ struct AuthorityRotation: Sendable {
         case .finish:
             try identity.change(to: new, renews: false)
             finished.wake()
-        case .unknown, .UNRECOGNIZED: throw AccessError(.invalidArgument, "step: it is unknown")
+        case .unknown, .UNRECOGNIZED: throw AccessError(.invalidArgument, "unknown CA rotation step")
         }
     }
 }
 
 extension CertificateAuthority {
-    /// Whether it has the certificates of both the old and the new authority.
+    /// Whether the bundle contains both the old and the new CA certificate.
     var isInRotation: Bool { certificate.ranges(of: "BEGIN CERTIFICATE").count > 1 }
 }

@@ -13,7 +13,7 @@ struct BearerTokens: Sendable {
     /// In seconds.
     static let linkLifetime: Int64 = 5 * 60
     static let sessionLifetime: Int64 = 12 * 3600
-    /// For each login. A further one ends the oldest.
+    /// The maximum number of sessions per login. Creating another one ends the oldest.
     static let maximumSessions = 20
 
     private let store: any StorePort

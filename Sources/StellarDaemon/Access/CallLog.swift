@@ -5,25 +5,28 @@ import StellarOrchestrator
 import StellarRPC
 import StellarState
 
-/// One line in the log for each call of the API: who, from where, what, how long, and what came of it. Calls that change something
-/// are there at level info, all others at debug.
+/// Logs one line per API call, with the caller, address, method, duration and result. Calls that need the `deploy` or
+/// `admin` role are logged at info level, and others at debug level.
 struct CallLog: Sendable {
     var logger: Logger
-    /// Whether the cluster is open: its callers have no names that were verified.
+    /// Whether the cluster is open, in which case callers have no verified names.
     var isOpen = false
-    /// Gets what was changed beside apps, which report themselves.
+    /// Receives an event for each change, except changes to apps, which emit their own events.
     var events: EventLog?
 
     func ended(_ call: RPCServerCall, _ duration: Duration, _ error: RPCError?) {
         let (caller, method) = (call.caller, call.method)
-        // A stranger is nobody, and must not fill the log.
-        let isStranger = error?.code == .unauthenticated && caller.certificate == nil
-        let level = isStranger ? .debug : Self.level(method, caller)
+        // Unauthenticated clients must not be able to flood the log.
+        let isUnauthenticated = error?.code == .unauthenticated && caller.certificate == nil
+        let level = isUnauthenticated ? .debug : Self.level(method, caller)
         // Most calls are neither logged nor reported.
         var name: String { "\(method.service.split(separator: ".").last ?? "")/\(method.name)" }
         var subject: String { String(decoding: call.subject.utf8.prefix(Self.maximumSubjectBytes), as: UTF8.self) }
         if error == nil, level == .info, !Self.reporting.contains(method.service), !Self.reading.contains(method) {
-            let words = [name, subject, isOpen ? "from \(caller.address)" : "by \(caller.name)"]
+            let words = [
+                Self.actions[method] ?? "called \(name)", subject,
+                isOpen ? "(from \(caller.address))" : "(by \(caller.name))",
+            ]
             events?.add(Self.subject, words.filter { !$0.isEmpty }.joined(separator: " "))
         }
         guard logger.logLevel <= level else { return }
@@ -32,7 +35,7 @@ struct CallLog: Sendable {
             "took": "\(GoDuration.format(.milliseconds(Int(duration / .milliseconds(1)))))",
         ]
         if !subject.isEmpty { metadata["about"] = "\(subject)" }
-        if !isOpen { metadata["by"] = isStranger ? "unknown" : "\(caller.name)" }
+        if !isOpen { metadata["by"] = isUnauthenticated ? "unknown" : "\(caller.name)" }
         if caller.identity?.role == .node, let uri = call.metadata[Requester.header],
             let client = AccessIdentity(uri: uri)
         {
@@ -42,24 +45,69 @@ struct CallLog: Sendable {
         logger.log(level: level, error == nil ? "done" : "failed", metadata: metadata)
     }
 
-    /// Where an event of an app has the app.
+    /// The subject of cluster events, used in place of an app name.
     static let subject = "cluster"
+    /// The wording of events. Methods that are not listed appear under their API name.
+    private static let actions: [RPCMethod: String] = [
+        StellarMethods.Access.admit: "admitted node",
+        StellarMethods.Access.changeWindow: "changed the admission window",
+        StellarMethods.Access.createToken: "created a token",
+        StellarMethods.Access.revokeToken: "revoked a token",
+        StellarMethods.Access.grant: "granted access to",
+        StellarMethods.Access.revoke: "revoked the access of",
+        StellarMethods.Access.removeNode: "removed node",
+        StellarMethods.Access.changeGossipKey: "rotated the gossip key",
+        StellarMethods.Access.changeAuthority: "rotated the certificate authority",
+        StellarMethods.Access.secureCluster: "secured the cluster",
+        StellarMethods.Cluster.leave: "left the cluster",
+        StellarMethods.Cluster.forget: "forgot node",
+        StellarMethods.Cluster.changeKeys: "changed the gossip keys",
+        StellarMethods.Cluster.changeQuarantine: "reviewed quarantined changes",
+        StellarMethods.Cluster.schedule: "drained, cordoned or uncordoned node",
+        StellarMethods.Dashboard.publish: "changed the dashboard's host name",
+        StellarMethods.Images.push: "pushed image",
+        StellarMethods.Images.delete: "removed image",
+        StellarMethods.Images.prune: "pruned images",
+        StellarMethods.Images.login: "logged in to registry",
+        StellarMethods.Images.logout: "logged out of registry",
+        StellarMethods.Jobs.start: "started job",
+        StellarMethods.Monitor.addReceiver: "added an alert receiver",
+        StellarMethods.Monitor.deleteReceiver: "removed alert receiver",
+        StellarMethods.Monitor.testReceiver: "tested alert receiver",
+        StellarMethods.Nameserver.create: "created DNS record",
+        StellarMethods.Nameserver.delete: "deleted DNS record",
+        StellarMethods.Node.pullImage: "pulled image",
+        StellarMethods.Proxy.reload: "reloaded the proxy",
+        StellarMethods.Proxy.setCertificate: "changed the certificate of",
+        StellarMethods.Secrets.set: "set secret",
+        StellarMethods.Secrets.delete: "deleted secret",
+        StellarMethods.Volumes.create: "created volume",
+        StellarMethods.Volumes.delete: "deleted volume",
+        StellarMethods.Volumes.undelete: "undeleted volume",
+        StellarMethods.Volumes.rename: "renamed volume",
+        StellarMethods.Volumes.copy: "copied the data of",
+        StellarMethods.Volumes.move: "moved the data of",
+        StellarMethods.Volumes.promote: "promoted a copy of",
+        StellarMethods.Volumes.reset: "reset the data of",
+        StellarMethods.Volumes.restore: "restored the data of",
+    ]
     private static let reporting = [StellarMethods.Application.serviceName, StellarMethods.Replicas.serviceName]
-    /// They change nothing, so they are no events. The log has them, as they show more than the role `view` may see.
+    /// Read-only methods that emit no events. They are still logged, because they reveal more than the `view` role may
+    /// see.
     private static let reading: Set<RPCMethod> = [
         StellarMethods.Datastore.get, StellarMethods.Datastore.search, StellarMethods.Datastore.backup,
         StellarMethods.Datastore.sync, StellarMethods.Access.status, StellarMethods.Proxy.config,
         StellarMethods.Volumes.backup, StellarMethods.Scheduler.schedule,
     ]
-    /// A caller chooses the text.
+    /// The subject is truncated because the caller controls it.
     private static let maximumSubjectBytes = 300
 
     private static func level(_ method: RPCMethod, _ caller: Caller) -> Logger.Level {
-        // Each container's network plugin asks for its address.
+        // The network plugin makes these calls for every container.
         if caller.transport == .unix, method.service == StellarMethods.Network.serviceName { return .debug }
         // An admin's dashboard asks for waiting hosts every few seconds.
         if case .bearer = caller, method == StellarMethods.Access.status { return .debug }
-        // Programs may send many messages a second.
+        // Clients may publish many messages per second.
         if method == StellarMethods.Events.publish { return .debug }
         let needed = MethodAccess.needed(for: method)
         return needed == .role(.deploy) || needed == .role(.admin) ? .info : .debug

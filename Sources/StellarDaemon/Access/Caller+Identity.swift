@@ -5,7 +5,7 @@ import StellarState
 import StellarSystem
 
 extension Caller {
-    /// The name in its certificate, the owner of its bearer token, or the app whose socket it uses.
+    /// The identity from the caller's certificate, bearer token or app socket.
     var identity: AccessIdentity? {
         if case .bearer(_, let uri) = self { return AccessIdentity(uri: uri) }
         guard case .unix(let path, _) = self else {
@@ -16,7 +16,7 @@ extension Caller {
         }
     }
 
-    /// Who made the call, for people: `admin alice`, a user of this host, or an address.
+    /// A display name for the caller: an identity such as `admin alice`, a local user name, or an address.
     var name: String { identity?.description ?? user.map(HostUser.name(of:)) ?? address }
 
     /// Whether the caller's role applies to an app or a part of it.

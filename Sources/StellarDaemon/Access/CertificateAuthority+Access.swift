@@ -1,14 +1,14 @@
 import StellarAPI
 import StellarRPC
 
-/// A cluster's authority makes the certificates of its nodes, and of the people and programs that use it. Every node has its key.
+/// The cluster's CA issues the certificates of its nodes and clients. Every node has the CA's private key.
 extension CertificateAuthority {
     static func make(cluster: String) throws -> CertificateAuthority { try make(name: "Stellar \(cluster)") }
 
-    /// Makes a certificate.
+    /// Issues a certificate for an identity.
     ///
-    /// - Parameter expiry: in seconds since 1970.
-    /// - Returns: PEM.
+    /// - Parameter expiry: The expiry time in seconds since 1970.
+    /// - Returns: The certificate in PEM format.
     func issue(_ identity: AccessIdentity, publicKey: [UInt8], expiry: Int64) throws -> String {
         try issue(
             subject: AccessIdentity.encode(identity.name),

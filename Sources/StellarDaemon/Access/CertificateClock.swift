@@ -2,16 +2,17 @@ import StellarState
 import StellarStore
 import Synchronization
 
-/// The time for certificates, from the clocks of all live nodes. So a wrong clock cuts no node off.
+/// Derives the time for certificate checks from the clocks of all live nodes, so that one wrong clock cannot lock a
+/// node out.
 final class CertificateClock: Sendable {
     private let source = Mutex<(any Source)?>(nil)
 
     protocol Source: Sendable {
-        /// By node, how far its clock is ahead of this node's.
+        /// How far each node's clock is ahead of this node's, keyed by node name.
         var clockOffsets: [String: Duration] { get }
     }
 
-    /// Until this call, only this node's clock counts.
+    /// Starts using the other nodes' clocks. Before this call, only the local clock is used.
     func follow(_ new: any Source) { source.withLock { $0 = new } }
 
     var now: CertificateTime {
@@ -21,27 +22,30 @@ final class CertificateClock: Sendable {
 
 extension ReplicatedStore: CertificateClock.Source {}
 
-/// What the clocks say at one moment, in seconds since 1970, and what that means for a node's certificate.
+/// A snapshot of the nodes' clocks, in seconds since 1970, and the certificate deadlines that follow from it.
 struct CertificateTime {
-    /// A copy of a node's certificate and key is worthless after this time.
+    /// The lifetime of a node certificate in seconds, which limits how long a stolen copy is useful.
     static let lifetime: Int64 = 30 * 86_400
-    /// The last third of a lifetime is for the renewal: people have time to free a full disk.
+    /// Renewal starts in the last third of the lifetime, which gives operators time to fix problems such as a full
+    /// disk.
     private static let margin = lifetime / 3
 
-    /// In order; at least one.
+    /// The clock readings in ascending order. Never empty.
     private let clocks: [Int64]
 
     init(own: Int64, offsets: [Duration] = []) {
         clocks = ([own] + offsets.map { own + $0.components.seconds }).sorted()
     }
 
-    /// A certificate has expired when all clocks say so: until then, some node would accept it in any case.
+    /// The slowest clock. A certificate counts as expired only once all clocks agree, since some node would accept it
+    /// until then.
     var earliest: Int64 { clocks[0] }
     var median: Int64 { clocks[clocks.count / 2] }
-    /// Of a certificate that is made now.
+    /// The expiry time of a certificate that is issued now.
     var expiry: Int64 { median + Self.lifetime }
 
-    /// Whether a certificate needs a renewal: it ends soon, or much too late. One clock alone cannot show the second.
+    /// Whether a certificate needs renewal because it expires soon or implausibly late. The second case needs more than
+    /// one clock to detect.
     func isDue(_ end: Int64) -> Bool {
         end - median <= Self.margin || clocks.count > 1 && end - expiry > Self.margin
     }

@@ -9,20 +9,20 @@ import SwiftProtobuf
 
 /// Turns an open cluster into a secured one.
 ///
-/// 1. One node makes the authority, and the others ask it to be admitted. All of them write their new files beside the ones that
-///    count.
-/// 2. When all have them, each puts its files into place and starts its daemon again. Containers go on.
+/// 1. One node creates the CA and admits the others. Each node stages its new files next to the active ones.
+/// 2. Once all nodes have them, each activates its files and restarts its daemon. Containers keep running.
 ///
-/// A node that misses the second step does it when it finds another node secured: while it runs, or at its next start
-/// (``AccessArea``).
+/// A node that misses step 2 completes it as soon as it finds another secured node, either while it runs or at its next
+/// start (``AccessArea``).
 struct ClusterSecuring: Sendable {
-    /// What files are named until they count.
+    /// The suffix of staged files.
     static let suffix = ".next"
 
     private static let tokenLifetime = Duration.seconds(600)
-    /// Far below the time after which the others replace the replicas of a lost node.
+    /// How often to look for secured nodes. It is far shorter than the delay before a lost node's replicas are
+    /// rescheduled.
     static let period = Duration.seconds(3)
-    /// In a round: the files of a command that failed may stay for long.
+    /// The maximum number of nodes to call per round. The staged files of a failed command may remain for a long time.
     private static let maximumCalls = 3
 
     var configuration: DaemonConfiguration
@@ -30,24 +30,24 @@ struct ClusterSecuring: Sendable {
     var logger: Logger
     /// The service that admits nodes.
     var service: @Sendable (AccessParts) -> RPCService
-    /// Starts the daemon again, soon.
+    /// Schedules a restart of the daemon.
     var restart: @Sendable () -> Void
 
     private var identityPath: String { configuration.identityPath + Self.suffix }
     private var keyringFile: KeyringFile { KeyringFile(path: configuration.keyringPath + Self.suffix) }
 
-    /// Returns when all nodes are about to start again.
+    /// Secures the cluster, and returns when all nodes are about to restart.
     func run() async throws {
         try checkFlags()
         let nodes = await cluster.nodes().filter(\.belongs)
         if let unavailable = nodes.first(where: { !$0.isAvailable }) {
             throw AccessError(
                 .failedPrecondition,
-                "\(unavailable.standing); all nodes must be reachable: start it, or forget it"
+                "\(unavailable.standing); all nodes must be reachable, so start or forget that node first"
             )
         }
         let parts = try await prepareFirst()
-        let members = MembersOnly(
+        let members = ClusterAuthorizer(
             cluster: parts.identity.own.cluster,
             isRevoked: { _, _ in false },
             logger: logger
@@ -68,7 +68,8 @@ struct ClusterSecuring: Sendable {
         if let failure = switched.firstFailure() {
             throw AccessError(
                 .unavailable,
-                "the other nodes are secured; this one follows when it reaches one of them: \(failure)"
+                "the cluster is secured, but a node has not switched yet and will do so when it reaches a secured "
+                    + "node: \(failure)"
             )
         }
     }
@@ -77,12 +78,12 @@ struct ClusterSecuring: Sendable {
         guard configuration.security == .cluster else {
             throw AccessError(
                 .failedPrecondition,
-                "\(cluster.own.id) was started with --insecure; start it without that"
+                "\(cluster.own.id) was started with --insecure; restart it without that flag"
             )
         }
     }
 
-    /// Makes the authority, and this node's files.
+    /// Creates the CA and stages this node's files.
     private func prepareFirst() async throws -> AccessParts {
         try Disk.removeDirectory(identityPath)
         let identity = try NodeIdentity.found(node: configuration.nodeID, in: identityPath)
@@ -99,7 +100,7 @@ struct ClusterSecuring: Sendable {
                 records: records,
                 mode: .token,
                 keys: { keys },
-                // The nodes that ask are alive: they are those of the cluster.
+                // Skip the name check: the joining nodes are this cluster's own live nodes.
                 state: { _ in nil },
                 isNear: { _ in false },
                 clock: cluster.clock,
@@ -119,28 +120,31 @@ struct ClusterSecuring: Sendable {
         let shares = await cluster.everywhere(here: {}, there: { try await Self.prepare($0, request) })
         if let failure = shares.firstFailure() {
             try await tokens.records.setToken(token.token.id, nil)
-            throw AccessError(.unavailable, "\(failure); nothing has changed, so repeat the command afterwards")
+            throw AccessError(.unavailable, "\(failure); nothing has changed, so fix this and run the command again")
         }
     }
 
-    /// Another node's share of the first step.
+    /// Runs step 1 on another node.
     private static func prepare(_ node: StellarClient.PeerNode, _ request: PeerNodeSecureRequest) async throws {
         do {
             try await node.secure(request)
         } catch let error as RPCError where error.code == .unimplemented {
-            throw AccessError(.failedPrecondition, "its version does not support secured clusters; upgrade it")
+            throw AccessError(
+                .failedPrecondition,
+                "this node's Stellar version does not support secured clusters; upgrade it"
+            )
         }
     }
 
-    /// This node's share of the first step.
+    /// Runs step 1 on this node.
     func prepare(_ request: PeerNodeSecureRequest) async throws {
         try checkFlags()
         try Disk.removeDirectory(identityPath)
         _ = try await entry([request.address], token: JoinToken(request.token)).run()
     }
 
-    private func entry(_ addresses: [String], token: JoinToken?) -> ClusterEntry {
-        ClusterEntry(
+    private func entry(_ addresses: [String], token: JoinToken?) -> ClusterJoiner {
+        ClusterJoiner(
             node: configuration.nodeID,
             addresses: addresses,
             token: token,
@@ -151,7 +155,7 @@ struct ClusterSecuring: Sendable {
         )
     }
 
-    /// Does the second step if others have done it without this node.
+    /// Runs step 2 if the other nodes have completed it without this node.
     func followOthers(with controller: Controller) async {
         await controller.run(waitsFirst: true) {
             guard let prepared = try? NodeIdentity(in: identityPath)?.authority else { return }
@@ -164,17 +168,17 @@ struct ClusterSecuring: Sendable {
         }
     }
 
-    /// This node's share of the second step.
+    /// Runs step 2 on this node.
     func switchOver() throws {
         guard access(identityPath, F_OK) == 0 else {
             throw AccessError(.failedPrecondition, "\(cluster.own.id) has no certificate yet")
         }
         try Self.putInPlace(configuration)
-        logger.notice("the cluster is secured now; the daemon starts again")
+        logger.notice("the cluster is now secured; restarting the daemon")
         restart()
     }
 
-    /// Makes the prepared files count. The identity comes last, as without it the others mean nothing.
+    /// Activates the staged files. The identity goes last, because it marks the node as secured.
     static func putInPlace(_ configuration: DaemonConfiguration) throws {
         for path in [configuration.keyringPath, configuration.identityPath] {
             guard rename(path + suffix, path) == 0 || errno == ENOENT else { throw Disk.failure("replace", path) }

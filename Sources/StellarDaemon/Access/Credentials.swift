@@ -5,11 +5,11 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// Makes and revokes the certificates of people and programs.
+/// Issues and revokes client certificates.
 struct Credentials: Sendable {
-    /// Long enough that nobody is locked out by surprise, and short enough that a lost file ends.
+    /// Long enough to avoid surprise lockouts, and short enough that a lost login file eventually expires.
     private static let defaultLifetime = Duration.seconds(365 * 86_400)
-    /// People read names in logs and lists.
+    /// Keeps names readable in logs and lists.
     private static let maximumNameBytes = 64
 
     var identity: NodeIdentity
@@ -17,10 +17,10 @@ struct Credentials: Sendable {
 
     var bearerTokens: BearerTokens { BearerTokens(store: records.store, cluster: identity.own.cluster, clock: .system) }
 
-    /// They are part of the certificate.
+    /// The app patterns are limited because they are embedded in the certificate.
     private static let maximumPatterns = 16
 
-    /// Checks a request, and returns the name of its certificate.
+    /// Validates a request, and returns the identity for its certificate.
     func owner(of request: AccessGrantRequest) throws -> AccessIdentity {
         let name = request.name
         guard !name.isEmpty, name.utf8.count <= Self.maximumNameBytes,
@@ -28,7 +28,7 @@ struct Credentials: Sendable {
         else {
             throw AccessError(
                 .invalidArgument,
-                "name: \"\(name.prefix(80))\" has not 1-64 characters of ASCII without spaces and slashes"
+                "invalid name \"\(name.prefix(80))\": use 1-64 ASCII characters, without spaces or slashes"
             )
         }
         guard let role = AccessRole(rawValue: request.role), role != .node else {
@@ -37,22 +37,22 @@ struct Credentials: Sendable {
         guard request.apps.count <= Self.maximumPatterns, request.apps.allSatisfy(AccessIdentity.isPattern) else {
             throw AccessError(
                 .invalidArgument,
-                "apps: give at most \(Self.maximumPatterns) names such as shop or shop-*"
+                "invalid app list: use at most \(Self.maximumPatterns) names or patterns, such as shop or shop-*"
             )
         }
         guard request.apps.isEmpty || role != .admin else {
-            throw AccessError(.invalidArgument, "apps: an admin can give itself all apps; use the role deploy")
+            throw AccessError(.invalidArgument, "an admin login cannot be limited to apps; use the role deploy")
         }
         var owner = AccessIdentity(cluster: identity.own.cluster, role: role, name: name)
         owner.apps = request.apps
         return owner
     }
 
-    /// - Parameter caller: who grants it.
+    /// - Parameter caller: The name of the client that grants the access.
     func grant(_ request: AccessGrantRequest, by caller: String) async throws -> AccessGrantResponse {
         let owner = try owner(of: request)
         let lifetime = request.hasLifetime ? request.lifetime.duration : Self.defaultLifetime
-        guard lifetime > .zero else { throw AccessError(.invalidArgument, "lifetime: it must be longer than 0") }
+        guard lifetime > .zero else { throw AccessError(.invalidArgument, "the lifetime must be greater than 0") }
         let (now, authority, key) = (WallClock.now(), try identity.authority, try KeyPair())
         let expiry = now + lifetime.components.seconds
         var response = AccessGrantResponse()
@@ -69,18 +69,18 @@ struct Credentials: Sendable {
         response.certificate = try authority.issue(owner, publicKey: key.publicKey, expiry: expiry)
         response.key = key.pem
         response.credential.fingerprint = Certificate(pem: response.certificate)?.fingerprint.hexadecimal ?? ""
-        // Before anyone has it: what is not in the store cannot be revoked.
+        // Record the certificate before handing it out, because only recorded certificates can be revoked.
         try await records.add(response.credential)
         return response
     }
 
-    /// Whether a certificate that passed the handshake counts no more. The handshake goes by the slowest clock of the cluster,
-    /// which is for the sake of nodes alone.
+    /// Whether to reject a certificate that passed the TLS handshake. The handshake uses the cluster's slowest clock, a
+    /// leniency that is meant only for nodes.
     func refuses(_ owner: AccessIdentity, _ certificate: RPCPeerCertificate) -> Bool {
         owner.role != .node && certificate.expiry < identity.clock.now.median || records.refuses(owner, certificate)
     }
 
-    /// Revokes all certificates and tokens of a person or program, and the tokens that it has made.
+    /// Revokes all certificates and tokens of a login, and the tokens that it created.
     func revoke(_ name: String) async throws {
         let found = all(of: name, areNodes: false)
         let makers = found.map { "\($0.role) \($0.name)" }
@@ -90,20 +90,20 @@ struct Credentials: Sendable {
         for token in tokens { try await records.setToken(token.id, nil) }
         let hadBearerTokens = try await bearerTokens.revoke { AccessIdentity(uri: $0.identity)?.name == name }
         guard !found.isEmpty || !tokens.isEmpty || hadBearerTokens else {
-            throw AccessError(.notFound, "nobody named \(name) has access")
+            throw AccessError(.notFound, "no login named \(name); see: sctl cluster access list")
         }
         for credential in found { try await records.revoke(credential) }
     }
 
     /// Revokes the certificates of a node.
     ///
-    /// - Parameter isKnown: whether gossip knows it. A hostile node reports no certificate.
+    /// - Parameter isKnown: Whether gossip knows the node. A hostile node may not have recorded its certificate.
     func removeNode(_ name: String, isKnown: Bool) async throws {
         guard name != identity.own.name else {
-            throw AccessError(.failedPrecondition, "\(name) is this node; call another one to remove it")
+            throw AccessError(.failedPrecondition, "\(name) cannot remove itself; run the command on another node")
         }
         let found = all(of: name, areNodes: true)
-        guard isKnown || !found.isEmpty else { throw AccessError(.notFound, "there is no node \(name)") }
+        guard isKnown || !found.isEmpty else { throw AccessError(.notFound, "node \(name) not found") }
         // Otherwise the host could come back under another name.
         try await records.closeWindow()
         try await records.setRemoved(name, true)
@@ -121,7 +121,7 @@ struct Credentials: Sendable {
         for credential in lost { try await records.revoke(credential) }
     }
 
-    /// Notes this node's own key, so that it can be verified and revoked.
+    /// Records this node's own key, so that it can be verified and revoked.
     func reportOwn() async throws {
         let own = AccessCredential(
             node: identity.own,
@@ -131,7 +131,7 @@ struct Credentials: Sendable {
         let known = all(of: own.name, areNodes: true)
         guard !records.isRevoked(own.fingerprint) else { return }
         if !known.contains(own) { try await records.add(own) }
-        // Those of a backup, and of an earlier release.
+        // Remove stale entries from a restored backup or an earlier release.
         for other in known where other.cluster != own.cluster { try await records.remove(other) }
     }
 
@@ -141,7 +141,8 @@ struct Credentials: Sendable {
 }
 
 extension AccessCredential {
-    /// A node is known by its key, so that a renewal escapes no revocation.
+    /// Creates a node's credential. Nodes are identified by key, so that renewing a certificate cannot bypass a
+    /// revocation.
     init(node: AccessIdentity, publicKey: [UInt8], expiry: Int64) {
         self = .with {
             ($0.name, $0.role, $0.cluster) = (node.name, node.role.rawValue, node.cluster)

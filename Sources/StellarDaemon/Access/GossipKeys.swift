@@ -7,21 +7,21 @@ import StellarRPC
 import StellarState
 import StellarSystem
 
-/// Keeps the gossip keys of a secured cluster: a new one each week, and those that this node missed while it was disconnected.
+/// Rotates a secured cluster's gossip key weekly, and fetches keys that this node missed while it was disconnected.
 ///
-/// A node that missed a change can take no part in gossip. It still has its certificate, and gets the keys of another node's
-/// API. So no change has to wait for a node that is dead.
+/// A node that missed a rotation cannot gossip, but it can still use its certificate to fetch the keys from another
+/// node's API. Rotations therefore never wait for nodes that are down.
 struct GossipKeys: Sendable {
-    /// AES-GCM with random nonces is safe for 2^32 messages of one key (NIST SP 800-38D, section 8.3). A node of a large and busy
-    /// cluster sends some thousand messages a second: 2^30 in a week.
+    /// The key lifetime in seconds. AES-GCM with random nonces is safe for 2^32 messages per key (NIST SP 800-38D,
+    /// section 8.3). A node in a large, busy cluster sends a few thousand messages per second, or about 2^30 per week.
     static let lifetime: Int64 = 7 * 86_400
-    /// Nodes that a lost one calls in a round.
+    /// The number of peers that an isolated node calls per round.
     private static let maximumCalls = 3
     private static let limit = Duration.seconds(3)
 
     var cluster: ClusterOperations
     var records: AccessRecords
-    /// Of the APIs of all nodes.
+    /// The API port, which is the same on all nodes.
     var port: Int
     var logger: Logger
 
@@ -32,24 +32,25 @@ struct GossipKeys: Sendable {
         await fetch(dateCheck: dateCheck)
         guard await isDue(now: WallClock.now()) else { return }
         try await change()
-        logger.info("changed the gossip key of all nodes")
+        logger.info("rotated the gossip key on all nodes")
     }
 
-    /// Gives the nodes that respond a new key, and takes the old ones from them.
+    /// Installs a new key on all reachable nodes, and removes the old keys.
     ///
-    /// - Parameter removed: a node that does not get it.
+    /// - Parameter removed: A node that must not get the new key.
     func change(without removed: String? = nil) async throws {
         let nodes = await cluster.nodes().filter { $0.id != removed }
         var random = RandomSource.system
         let new = GossipKey(using: &random)
         for change in [KeyChange.add, .use] { _ = try await cluster.changeKey(.init(change, new), of: nodes) }
-        // Also those that a node has kept from an earlier change.
+        // Also remove keys that are left over from earlier rotations.
         let held = await cluster.keys(of: nodes).rings.flatMap { $0.keys.map(\.fingerprint) }
         for old in Set(held).subtracting([new.fingerprint]).sorted() {
             _ = try await cluster.changeKey(.init(removing: old), of: nodes)
         }
         try await records.setGossipKeyTime(WallClock.now())
-        // A node that has missed all steps takes the new key in place of its own. One that has missed the last alone does not.
+        // A node that missed every step later replaces its keys by itself. A node that missed only the last step does
+        // not.
         let rings = await cluster.keys(of: nodes).rings
         if let keeper = rings.first(where: { $0.keys.count > 1 }) {
             throw AccessError(
@@ -59,12 +60,12 @@ struct GossipKeys: Sendable {
         }
     }
 
-    /// One node changes the key: the first by name of those that are there.
+    /// Whether this node should rotate the key now. Only the first available node by name does so.
     private func isDue(now: Int64) async -> Bool {
         if let last = records.gossipKeyTime {
             guard now - last >= Self.lifetime else { return false }
         } else {
-            // The key of a cluster that was open before has no time.
+            // A cluster that used to be open has no recorded rotation time.
             guard records.store.hasSynced, await !isAlone() else { return false }
         }
         return await cluster.nodes().availableIDs.min() == cluster.own.id
@@ -74,8 +75,8 @@ struct GossipKeys: Sendable {
         await cluster.gossip.members().allSatisfy { $0.isSelf || $0.state != .alive }
     }
 
-    /// Asks nodes that gossip does not reach, and takes their keys in place of its own if they are newer. Several nodes can have
-    /// missed a change together.
+    /// Asks nodes that gossip cannot reach for their keys, and adopts them if they are newer. This node may not be
+    /// alone, because several nodes can miss a rotation together.
     private func fetch(dateCheck: Controller) async {
         let isAlone = await isAlone()
         let peers = await cluster.gossip.peers().filter { isAlone || !$0.isReached && $0.node != nil }
@@ -84,7 +85,7 @@ struct GossipKeys: Sendable {
             guard let response = await ask(peer, dateCheck: dateCheck) else { continue }
             let (keys, old) = (response.keys.compactMap { GossipKey(Array($0)) }, await cluster.keyring.keys)
             let changed = records.gossipKeyTime ?? 0
-            // A change that people make by hand has no time.
+            // A manual key change does not update the rotation time.
             guard let first = keys.first, first != old.first,
                 response.changed > changed || isAlone && response.changed == changed
             else { continue }
@@ -93,14 +94,15 @@ struct GossipKeys: Sendable {
                 + old.filter { !keys.contains($0) }.map { (.remove, $0) }
             for (change, key) in steps { _ = try? await cluster.changeKeyHere(.init(change, key)) }
             logger.notice(
-                "took the gossip keys that changed while this node was disconnected",
+                "fetched the gossip keys that changed while this node was disconnected",
                 metadata: ["peer": "\(peer.address)"]
             )
             return
         }
     }
 
-    /// Most failures mean that the peer is down. Without gossip this node knows no other clock, so a wrong date needs a person.
+    /// Fetches a peer's keys. Most failures mean that the peer is down and are ignored. Expiry errors are reported:
+    /// without gossip this node knows no other clock, so an operator has to fix its date.
     private func ask(_ peer: JoinAddress, dateCheck: Controller) async -> PeerNodeGossipKeysResponse? {
         do {
             return try await keys(of: peer)
@@ -116,7 +118,7 @@ struct GossipKeys: Sendable {
         guard let host = HostPort(peer.address, defaultPort: port)?.host else { return nil }
         let address = HostPort(host: host, port: port).description
         var name = peer.node
-        // A node lists itself first. It must prove that name, which may be that of a removed one.
+        // A node lists itself first. The next call verifies that name, which may belong to a removed node.
         if name == nil {
             name = try await cluster.clients.client(address, of: "", limit: Self.limit).cluster.nodes().first?.id
         }

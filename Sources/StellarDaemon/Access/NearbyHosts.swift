@@ -3,18 +3,18 @@ import StellarNet
 import StellarRPC
 import StellarState
 
-/// Which callers the admission window is for: hosts of the networks that this host is connected to.
+/// Decides which callers the admission window applies to: hosts on directly connected networks.
 enum NearbyHosts {
-    /// Whether a caller is in a network of the interface that it dialed, and no container. A caller on this host must be root,
-    /// whichever address it takes: other users of the host are strangers, too.
+    /// Whether a caller is on a subnet of the interface that it connected to, and is not a container. A local caller
+    /// must be root, whichever address it uses, because other local users are untrusted.
     ///
     /// - Parameters:
-    ///   - own: this host's addresses.
-    ///   - bridge: the one of this daemon's containers.
+    ///   - own: This host's addresses.
+    ///   - bridge: The bridge of this daemon's containers.
     static func contain(_ caller: Caller, of own: [AddressDetection.Candidate], excluding bridge: String) -> Bool {
         guard let ends = caller.ends, let client = address(ends.client) else { return false }
         if let user = ends.user { return user == 0 }
-        // The kernel cannot always say whose a connection is.
+        // The kernel cannot always identify the owner of a local connection.
         guard HostPort(ends.client)?.isLoopback == false, !own.contains(where: { $0.address == client }) else {
             return false
         }

@@ -5,19 +5,19 @@ import StellarRPC
 import StellarSystem
 import Synchronization
 
-/// Who this node is in its cluster, and the cluster's authority: the files in `DataDir/pki`.
+/// This node's certificate and key, and the cluster's CA, as stored in `DataDir/pki`.
 struct NodeIdentity: Sendable {
-    /// The node, in the cluster.
+    /// The node's name, role and cluster id.
     let own: AccessIdentity
-    /// The cluster began with this start of the node.
+    /// Whether this node created the cluster during this start.
     var isFounder = false
-    /// SHA-256 of its public key, in hexadecimal.
+    /// The SHA-256 hash of the node's public key, in hexadecimal.
     let fingerprint: String
     let clock = CertificateClock()
     private let directory: String
     private let current: Current
 
-    /// The lock of the files: a renewal must not sign with an authority that is being replaced.
+    /// Also locks the files, so that a renewal never signs with a CA that is being replaced.
     private final class Current: Sendable {
         let expiry: Mutex<Int64>
 
@@ -26,13 +26,16 @@ struct NodeIdentity: Sendable {
 
     private static let (certificate, key, authority) = ("node.pem", "node.key", "authority.pem")
 
-    /// - Returns: nil where there is no such directory.
+    /// - Returns: nil if the directory does not exist.
     /// - Throws: ``StartError``, naming the file.
     init?(in directory: String) throws {
         guard access(directory, F_OK) == 0 else { return nil }
         let certificate = Certificate(pem: try Self.read(Self.certificate, in: directory))
         guard let certificate, let own = certificate.uris.lazy.compactMap(AccessIdentity.init).first else {
-            throw StartError("\(directory)/\(Self.certificate) is no certificate of a node", status: .badConfiguration)
+            throw StartError(
+                "\(directory)/\(Self.certificate) is not a valid node certificate",
+                status: .badConfiguration
+            )
         }
         self.own = own
         self.directory = directory
@@ -46,42 +49,45 @@ struct NodeIdentity: Sendable {
         guard let text = ProcFile.read("\(directory)/\(name)") else {
             let reason = String(cString: strerror(errno))
             throw StartError(
-                "cannot read \(directory)/\(name), which this node needs to be in its cluster: \(reason)",
+                "cannot read \(directory)/\(name), which this node needs to connect to its cluster: \(reason)",
                 status: .badConfiguration
             )
         }
         return text
     }
 
-    /// It can change while the daemon runs.
+    /// The cluster's CA. It is read on every access, because it can change while the daemon runs.
     var authority: CertificateAuthority {
         get throws {
             guard let authority = CertificateAuthority(file: try Self.read(Self.authority, in: directory)) else {
-                throw StartError("\(directory)/\(Self.authority) has no key", status: .badConfiguration)
+                throw StartError(
+                    "\(directory)/\(Self.authority) does not contain the CA's private key",
+                    status: .badConfiguration
+                )
             }
             return authority
         }
     }
 
-    /// Of the node's certificate, in seconds since 1970.
+    /// The expiry time of the node's certificate, in seconds since 1970.
     var expiry: Int64 { current.expiry.withLock { $0 } }
 
-    /// The node keeps it for life.
+    /// The node's key pair, which never changes.
     var keyPair: KeyPair {
         get throws {
             guard let key = KeyPair(pem: try Self.read(Self.key, in: directory)) else {
-                throw StartError("\(directory)/\(Self.key) is no key", status: .badConfiguration)
+                throw StartError("\(directory)/\(Self.key) is not a valid private key", status: .badConfiguration)
             }
             return key
         }
     }
 
-    /// Changes the authority. Servers and clients read the files again when they connect (``RPCTLSConfiguration``).
+    /// Replaces the CA. Servers and clients reload the files when they connect (``RPCTLSConfiguration``).
     ///
-    /// - Parameter renews: whether it also signs a new certificate of this node.
+    /// - Parameter renews: Whether to also issue a new certificate for this node.
     func change(to authority: CertificateAuthority, renews: Bool) throws {
         try current.expiry.withLock { expiry in
-            // Both authorities are accepted now, so the certificate may come first.
+            // Both CAs are accepted at this point, so the certificate can be written first.
             if renews { expiry = try renew(by: authority, now: clock.now) }
             try Disk.replace("\(directory)/\(Self.authority)", with: authority.file, mode: 0o600, isDurable: true)
         }
@@ -94,20 +100,18 @@ struct NodeIdentity: Sendable {
             let hasExpired = expiry < now.median
             expiry = try renew(by: authority, now: now)
             guard hasExpired else { return logger.info("renewed this node's certificate") }
-            logger.notice(
-                "this node's certificate had expired; it has a new one for its old key, which the other nodes accept unless it was removed"
-            )
+            logger.notice("renewed this node's expired certificate; other nodes accept it unless this node was removed")
         }
     }
 
-    /// - Returns: the new expiry.
+    /// - Returns: The new expiry time.
     private func renew(by authority: CertificateAuthority, now: CertificateTime) throws -> Int64 {
         let certificate = try authority.issue(own, publicKey: keyPair.publicKey, expiry: now.expiry)
         try Disk.replace("\(directory)/\(Self.certificate)", with: certificate, mode: 0o600, isDurable: true)
         return now.expiry
     }
 
-    /// Makes the authority of a new cluster, and this node's certificate.
+    /// Creates the CA of a new cluster, and this node's certificate.
     static func found(node: String, in directory: String, random: RandomSource = .system) throws -> NodeIdentity {
         var random = random
         let cluster = Base32.text(random.bytes(6))
@@ -117,7 +121,7 @@ struct NodeIdentity: Sendable {
         return try save(certificate: certificate, key: key.pem, authority, in: directory)
     }
 
-    /// Writes all files, or none.
+    /// Writes all identity files atomically.
     static func save(
         certificate: String,
         key: String,
@@ -142,7 +146,8 @@ struct NodeIdentity: Sendable {
 
     private var earliestClock: TLSClock { TLSClock { [clock] in max(clock.now.earliest, 1) } }
 
-    /// Clients without a certificate, or without TLS, are for ``MembersOnly`` to judge.
+    /// The server's TLS settings. Clients without a certificate or without TLS are let through for
+    /// ``ClusterAuthorizer`` to check.
     var server: RPCTLSConfiguration.Server {
         var server = RPCTLSConfiguration.Server(
             identity: files,
@@ -153,7 +158,7 @@ struct NodeIdentity: Sendable {
         return server
     }
 
-    /// To call other nodes: ``NodeClients`` adds the name of the node to the URI.
+    /// The TLS settings for calls to other nodes. ``NodeClients`` appends the node's name to the server URI.
     var client: RPCTLSConfiguration.Client {
         let nodes = AccessIdentity.prefix(cluster: own.cluster, .node)
         var client = RPCTLSConfiguration.Client(trustRoots: roots, serverURI: nodes, identity: files)

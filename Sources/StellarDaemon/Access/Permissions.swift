@@ -6,7 +6,8 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// What a role allows beyond the choice of methods (``MethodAccess``): what it sees, and what it may put into an app.
+/// Enforces the role rules that go beyond method access (``MethodAccess``): which data a caller sees, and which
+/// settings it may use in an app.
 struct Permissions: Sendable {
     /// nil in an open cluster, where everyone may do everything.
     var roles: (@Sendable (Caller) -> AccessRole)?
@@ -16,7 +17,7 @@ struct Permissions: Sendable {
 
     private func role(_ caller: Caller) -> AccessRole { roles?(caller) ?? caller.identity?.role ?? .node }
 
-    /// An app as a caller may see it.
+    /// Returns an app without the fields that the caller may not see.
     func shown(_ app: ApplicationApp, to caller: Caller) -> ApplicationApp { shown([app], to: caller)[0] }
 
     func shown(_ apps: [ApplicationApp], to caller: Caller) -> [ApplicationApp] {
@@ -27,13 +28,13 @@ struct Permissions: Sendable {
         }
     }
 
-    /// A container as a caller may see it.
+    /// Returns a container without the fields that the caller may not see.
     func shown(_ container: RuntimeContainer, to caller: Caller) -> RuntimeContainer {
         shown([container], to: caller)[0]
     }
 
     func shown(_ containers: [RuntimeContainer], to caller: Caller) -> [RuntimeContainer] {
-        // Once for all: it can be a query to the kernel.
+        // Look up the role only once, because it may need a kernel query.
         let isTrusted = role(caller).includes(.deploy)
         return containers.map { isTrusted && caller.covers(Selection($0.id)) ? $0 : $0.withoutSecrets }
     }
@@ -69,8 +70,8 @@ struct Permissions: Sendable {
         try await Requester.$current.withValue(try requester(of: call), operation: body)
     }
 
-    /// Checks that an app takes no name below the wildcard host of an app that is not the caller's: it would get those requests.
-    /// A name that the app has already stays its own.
+    /// Checks that an app does not claim a host name under the wildcard host of an app that the caller cannot access,
+    /// which would divert that app's requests. Host names that the app already serves are allowed.
     func checkHosts(of app: App, among others: some Collection<DesiredApp>, by caller: Caller) throws(AccessError) {
         func hosts(_ app: App) -> [String] { app.services.flatMap(\.endpoints).compactMap { $0.host?.lowercased() } }
         let served = Set(others.first { $0.app.name == app.name }?.specs.flatMap(hosts) ?? [])
@@ -79,7 +80,7 @@ struct Permissions: Sendable {
             guard let holder = holders["*" + host.drop { $0 != "." }] else { continue }
             throw AccessError(
                 .permissionDenied,
-                "the app \(holder) serves \(host); this needs a login for that app, too"
+                "\(host) is already served by the app \(holder); use a login that also covers that app"
             )
         }
     }
@@ -112,7 +113,7 @@ extension ApplicationApp {
         return app
     }
 
-    /// The same without the reasons of failures, which quote what its programs and their checks printed.
+    /// The app without failure reasons, which quote the output of its processes and health checks.
     var withoutOutput: ApplicationApp {
         var app = self
         app.rollbackReason = ""

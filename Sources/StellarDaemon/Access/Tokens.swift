@@ -3,10 +3,10 @@ import StellarAPI
 import StellarState
 import SwiftProtobuf
 
-/// Makes the tokens that admit hosts.
+/// Creates, lists and revokes join tokens and login tokens.
 struct Tokens: Sendable {
     private static let defaultLifetime = Duration.seconds(86_400)
-    /// As many as a script installs hosts.
+    /// Enough for a script that installs many nodes.
     private static let maximumUses: UInt32 = 1000
 
     var identity: NodeIdentity
@@ -14,13 +14,13 @@ struct Tokens: Sendable {
 
     func create(_ request: AccessCreateTokenRequest, by caller: String) async throws -> AccessCreateTokenResponse {
         let lifetime = request.hasLifetime ? request.lifetime.duration : Self.defaultLifetime
-        guard lifetime > .zero else { throw AccessError(.invalidArgument, "lifetime: it must be longer than 0") }
+        guard lifetime > .zero else { throw AccessError(.invalidArgument, "the lifetime must be greater than 0") }
         guard request.uses <= Self.maximumUses else {
-            throw AccessError(.invalidArgument, "uses: at most \(Self.maximumUses)")
+            throw AccessError(.invalidArgument, "a token can have at most \(Self.maximumUses) uses")
         }
-        // With uses left, its holder could get a new login while the last one is revoked.
+        // With uses left, the holder could get a new login after the previous one is revoked.
         guard !request.hasLogin || request.uses <= 1 else {
-            throw AccessError(.invalidArgument, "uses: the token of a login has one use")
+            throw AccessError(.invalidArgument, "a login token can be used only once")
         }
         if request.hasLogin { _ = try Credentials(identity: identity, records: records).owner(of: request.login) }
         let made = JoinToken(authority: try identity.authority)
@@ -34,11 +34,11 @@ struct Tokens: Sendable {
     }
 
     func revoke(_ id: String) async throws {
-        guard records.token(id) != nil else { throw AccessError(.notFound, "there is no token \(id)") }
+        guard records.token(id) != nil else { throw AccessError(.notFound, "token \(id) not found") }
         try await records.setToken(id, nil)
     }
 
-    /// Those that still admit hosts.
+    /// Returns the tokens that have not expired.
     func list() -> [AccessToken] {
         let now = WallClock.now()
         return records.allTokens().filter { $0.expiry.seconds > now }.map(\.shown)
@@ -46,7 +46,7 @@ struct Tokens: Sendable {
 }
 
 extension AccessToken {
-    /// What people see of it.
+    /// The token without its hash, for display.
     fileprivate var shown: AccessToken {
         var token = self
         token.hash = Data()

@@ -9,9 +9,9 @@ import StellarStore
 /// and what the replica is waiting for.
 struct AppExplainer {
     private let selection: Selection
-    private let picture: AppsPicture
+    private let picture: AppsSnapshot
 
-    init(_ selection: Selection, _ picture: AppsPicture) {
+    init(_ selection: Selection, _ picture: AppsSnapshot) {
         self.selection = selection
         self.picture = picture
     }
@@ -29,16 +29,16 @@ struct AppExplainer {
     private func underWay(_ pending: PendingCommand, _ now: Int64) -> String {
         let node = picture.node(pending.node)
         let command = pending.command.summary(given: picture.cache.apps[selection.app])
-        let start = "\(by(pending.write)) took a command (\(command)) at \(time(pending.write.time, now))"
-        let end = "To end it: sctl rm \(selection.app)."
+        let start = "\(by(pending.write)) accepted a command (\(command)) at \(time(pending.write.time, now))"
+        let cancel = "To cancel it: sctl rm \(selection.app)."
         let isNew = picture.cache.apps[selection.app] == nil
         guard node.isAvailable else {
-            return "\(start), and goes on with it when it is back: \(node.standing).\(isNew ? " \(end)" : "")"
+            return "\(start) and will resume it when it is back: \(node.standing).\(isNew ? " \(cancel)" : "")"
         }
         return isNew
-            ? "\(start) and is pulling the images. \(end)"
-            : "\(start) and is pulling the images; until they are there, nothing changes. To end it, create the app as it is "
-                + "to be."
+            ? "\(start) and is pulling the images. \(cancel)"
+            : "\(start) and is pulling the images. The app is unchanged until the pull finishes. "
+                + "To cancel it, deploy the version that you want instead."
     }
 
     private func recorded(now: Int64) -> [String]? {
@@ -71,7 +71,7 @@ struct AppExplainer {
     /// Such a conflict arises if both apps were created during a network partition, or before deploys checked for it.
     private func refusedHosts() -> [String] {
         ProxyRoutes(picture.cache.apps.values).refused.filter { $0.app == selection.app }.map { refused in
-            "The proxy serves \(refused.host) for \(refused.holder), which is the older app; use another host name."
+            "The proxy routes \(refused.host) to the older app \(refused.holder). Use a different host name."
         }
     }
 
@@ -93,7 +93,7 @@ struct AppExplainer {
             return back + ["A rollout is in progress: \(progress)."] + stages
         }
         let reason = rollout.reason.isEmpty ? "" : "; \(rollout.reason)"
-        let undo = rollout.isFirstDeploy ? "To remove the app: sctl rm" : "To go back: sctl apps rollout undo"
+        let undo = rollout.isFirstDeploy ? "To remove the app: sctl rm" : "To roll back: sctl apps rollout undo"
         return back + [
             "The rollout is paused: \(progress)\(reason). To continue: sctl apps rollout resume \(name). \(undo) \(name)."
         ]
@@ -105,25 +105,23 @@ struct AppExplainer {
         // A replica on an unreachable node may still be running.
         let unknown = slots.count { !picture.node($0.node).isAvailable }
         if slots.count == 1, unknown == 1 {
-            return "\(name): the state of its container is unknown, because \(slots[0].node) is not reachable."
+            return "\(name): the state of its replica is unknown because \(slots[0].node) is unreachable."
         }
-        if slots.count == 1 { return "\(name): its container \(running == 1 ? "runs" : "does not run")." }
-        if running == slots.count { return "\(name): all of \(count(running)) run." }
         let rest = unknown == 0 ? "" : "; the state of \(unknown) is unknown"
-        return "\(name): \(running) of \(count(slots.count)) \(running == 1 ? "runs" : "run")\(rest)."
+        return "\(name): \(running) of \(count(slots.count)) running\(rest)."
     }
 
-    private func count(_ number: Int) -> String { number == 1 ? "1 container" : "\(number) containers" }
+    private func count(_ number: Int) -> String { number == 1 ? "1 replica" : "\(number) replicas" }
 
     // MARK: Latest command
 
     private func record(_ desired: DesiredApp, _ now: Int64) -> [String] {
         guard let version = picture.cache.versions[selection.app]?.command else { return [] }
         let command = desired.command.isEmpty ? "" : " (\(desired.commandText))"
-        var lines = ["\(by(version)) took the newest command\(command) at \(time(version.time, now))."]
+        var lines = ["\(by(version)) accepted the latest command\(command) at \(time(version.time, now))."]
         lines += arrival(version, now)
         if let reason = picture.cache.undecodable[selection.app] {
-            lines.append("This node cannot decode its newest record (\(reason)), so it keeps running the previous one.")
+            lines.append("This node cannot decode the app's latest record (\(reason)), so it keeps the previous one.")
         }
         if version.origin == picture.own {
             let seen = picture.store.seen()
@@ -132,7 +130,7 @@ struct AppExplainer {
             }
             if !behind.isEmpty {
                 let names = behind.map(\.id).sorted().joined(separator: ", ")
-                lines.append("Not acknowledged yet by: \(names).")
+                lines.append("Not yet acknowledged by: \(names).")
             }
         }
         return lines
@@ -141,11 +139,11 @@ struct AppExplainer {
     private func arrival(_ version: AppVersion.Write, _ now: Int64) -> [String] {
         guard version.origin != picture.own else { return [] }
         guard let arrived = picture.cache.arrivals[selection.app] else {
-            return ["\(picture.own) (the contacted node) had the record when its daemon started."]
+            return ["\(picture.own) (the contacted node) already had this change when its daemon started."]
         }
         let delay = arrived - version.time
         let late = delay > 0 ? ", \(RelativeTime.format(.seconds(delay))) later" : ""
-        return ["\(picture.own) (the contacted node) received the record at \(time(arrived, now))\(late)."]
+        return ["\(picture.own) (the contacted node) received this change at \(time(arrived, now))\(late)."]
     }
 
     private func by(_ version: AppVersion.Write) -> String {
@@ -155,10 +153,10 @@ struct AppExplainer {
     private func time(_ seconds: Int64, _ now: Int64) -> String {
         // The timestamp comes from another node and can have any value, so guard against overflow.
         let (age, isNonsense) = now.subtractingReportingOverflow(seconds)
-        guard !isNonsense else { return "an impossible time" }
+        guard !isNonsense else { return "an invalid time" }
         guard age >= -ClockCheck.tolerance.components.seconds else {
             let ahead = RelativeTime.format(.seconds(-age))
-            return "\(WallClock.rfc3339(seconds)) (\(ahead) from now, as the clock of a node was wrong)"
+            return "\(WallClock.rfc3339(seconds)) (\(ahead) in the future, because a node's clock was wrong)"
         }
         let ago = RelativeTime.format(.seconds(max(0, age)))
         return "\(WallClock.rfc3339(seconds)) (\(ago == "now" ? "just now" : "\(ago) ago"))"
@@ -170,7 +168,7 @@ struct AppExplainer {
         let node = picture.node(name)
         let status = picture.status(id, on: name)
         guard node.isAvailable else { return [waiting(id, for: node, status, desired)] }
-        if desired.isHeld(id) { return ["\(id) on \(name) waits for its dependencies or steps."] }
+        if desired.isHeld(id) { return ["\(id) on \(name) is waiting for its dependencies or pre_start steps."] }
         if desired.app.service(named: id.service)?.job != nil, let status {
             let state = status.state == .known(.running) ? "\(status.reason) is in progress" : status.reason
             return ["Job \(id.app).\(id.service) on \(name): \(state)."] + output(status)
@@ -186,7 +184,7 @@ struct AppExplainer {
             let restarts = status.restarts > 0 ? "; restarted \(times(status.restarts))" : ""
             let digest = desired.placed.service(of: id).flatMap { ImageReference($0.image)?.digest }
             let image = digest.map { "; image \($0)" } ?? ""
-            return ["\(start) runs since \(time(status.startedAt, now))\(address)\(restarts)\(image)."]
+            return ["\(start) has been running since \(time(status.startedAt, now))\(address)\(restarts)\(image)."]
                 + health(id, status)
         case .waiting: return ["\(start) has not started yet\(because(status))."]
         case .pulling: return ["\(start) is pulling its image \(image(id, desired))."]
@@ -194,9 +192,9 @@ struct AppExplainer {
             let (wait, isNonsense) = (status.nextTry ?? 0).subtractingReportingOverflow(now)
             let moment = isNonsense || wait < 1 ? "soon" : "in \(RelativeTime.format(.seconds(wait)))"
             let before = status.restarts > 0 ? "; restarted \(times(status.restarts)) so far" : ""
-            return ["\(start) is started again \(moment): \(status.reason)\(before)."] + output(status)
-        case .stopped: return ["\(start) is stopped and is not restarted: \(status.reason)."]
-        case .failed: return ["\(start) does not run: \(status.reason)."] + output(status)
+            return ["\(start) will restart \(moment): \(status.reason)\(before)."] + output(status)
+        case .stopped: return ["\(start) is stopped and will not be restarted: \(status.reason)."]
+        case .failed: return ["\(start) has failed: \(status.reason)."] + output(status)
         case .creating where status.isRestartInProgress, .starting where status.isRestartInProgress:
             return ["\(start) is restarting; restarted \(times(status.restarts)) so far."] + output(status)
         case .creating, .starting, .deleting, .removed: return ["\(start) is \(status.summary)."]
@@ -207,8 +205,9 @@ struct AppExplainer {
         let reason = status.healthReason.map { ": \($0)" } ?? ""
         switch status.health {
         case nil, .known(.healthy): return []
-        case .known(.starting): return ["\(id) has not been healthy yet, so it gets no requests\(reason)."]
-        case .known(.unhealthy): return ["\(id) is unhealthy, so it gets no requests\(reason)."]
+        case .known(.starting):
+            return ["\(id) has not passed its health check yet, so it receives no requests\(reason)."]
+        case .known(.unhealthy): return ["\(id) is unhealthy, so it receives no requests\(reason)."]
         case .unknown(let health): return ["\(id) is \(health)\(reason)."]
         }
     }
@@ -217,7 +216,7 @@ struct AppExplainer {
 
     private func output(_ status: ReplicaStatus) -> [String] {
         guard let lines = status.output, !lines.isEmpty else { return [] }
-        return ["Its last output:"] + lines.map { "    \($0)" }
+        return ["Last output:"] + lines.map { "    \($0)" }
     }
 
     private func because(_ status: ReplicaStatus) -> String { status.reason.isEmpty ? "" : ": \(status.reason)" }
@@ -238,49 +237,55 @@ struct AppExplainer {
             case .dead, .left, .unknown: " \(outlook(desired.placed.service(of: id), node))"
             case .alive, .suspect, .unreachable: ""
             }
-        return "\(id) waits for its node: \(node.standing).\(last)\(advice)"
+        return "\(id) is waiting for its node: \(node.standing).\(last)\(advice)"
     }
 
-    /// Only an operator can give such a replica another primary, so this says nothing about rescheduling.
+    /// Explains that a replica is waiting for its volumes. It does not mention rescheduling, because only an operator
+    /// can promote another copy.
     private func waitingForVolumes(_ id: ContainerID, on name: String, problems: [String]) -> [String] {
         let node = picture.node(name)
         let last = picture.status(id, on: name).map { " Last reported: \($0.summary)." } ?? ""
-        return (node.isAvailable ? [] : ["\(id) waits for its node: \(node.standing).\(last)"])
-            + problems.map { "\(id) waits for a volume: \($0)" }
+        return (node.isAvailable ? [] : ["\(id) is waiting for its node: \(node.standing).\(last)"])
+            + problems.map { "\(id) is waiting for a volume: \($0)" }
     }
 
     /// Explains whether and when a replica on a failed node will be rescheduled.
     private func outlook(_ service: Service?, _ node: NodeView) -> String {
-        let forget = "If \(node.id) does not come back: sctl cluster forget --move-apps \(node.id)."
+        let forget = "If \(node.id) is gone for good, run: sctl cluster forget --move-apps \(node.id)."
         guard let service else { return forget }
-        guard service.volumes.isEmpty else { return "It stays with its volumes (see: sctl volumes list)." }
+        guard service.volumes.isEmpty else {
+            return "It is not rescheduled, because it has volumes (see: sctl volumes list)."
+        }
         guard !picture.store.isForgotten(node.id) else {
             return service.node == node.id
-                ? "\(node.id) was forgotten. To move it, remove \"node\" from the app file, and create the app again."
-                : "\(node.id) was forgotten. Another node takes it over, if one has room."
+                ? "\(node.id) was forgotten. To move the replica, remove \"node\" from the app file and deploy again."
+                : "\(node.id) was forgotten. The replica is rescheduled if another node has room."
         }
-        if let reason = service.reasonToStay { return "It does not move, as \(reason). \(forget)" }
-        guard service.lostAfter > .zero else { return "It does not move, as its lost_after is 0s. \(forget)" }
+        if let reason = service.reasonToStay { return "It is not rescheduled, because \(reason). \(forget)" }
+        guard service.lostAfter > .zero else { return "It is not rescheduled, because lost_after is 0s. \(forget)" }
         let limit = ReschedulePlanner.timeout(service.lostAfter, hasLeft: node.status == .left)
-        return "\(node.id) counts as lost after \(GoDuration.format(limit)). "
-            + "Then another node takes it over, if one has room."
+        let needs = service.runsOnce ? "a majority of the nodes is up and one has room" : "another node has room"
+        let plan = "It is rescheduled once \(node.id) has been down for \(GoDuration.format(limit)), if \(needs)."
+        // A node that sees no peers cannot tell their failure from its own disconnection.
+        guard node.status != .left, !picture.nodes.values.contains(where: \.isReachable) else { return plan }
+        return "\(plan) However, \(picture.own) cannot reach any other node. If its own network link is down, "
+            + "it reschedules nothing, and the replica may still be running on \(node.id)."
     }
 
     /// Explains which node a replica was moved from, and why.
     private func move(_ id: ContainerID, _ node: String, _ desired: DesiredApp, _ now: Int64) -> [String] {
         guard let move = desired.moves[id] else { return [] }
-        let start = "\(id) went from \(move.from) to \(node) at \(time(move.since, now))"
+        let start = "\(id) moved from \(move.from) to \(node) at \(time(move.since, now))"
         switch move.reason {
         case .lost:
             let stays = move.isOver || desired.app.service(named: id.service)?.onReturn == .keepReplacement
-            let since = move.failedSince.map { ": failed since \(time($0, now))" } ?? ""
+            let since = move.failedSince.map { ": unavailable since \(time($0, now))" } ?? ""
             let version = RevisionIDs(picture.store).id(for: move.base)
-            let decision = move.base.isEmpty ? "" : "; decided by \(move.driver), for version \(version)"
-            return [
-                "\(start), because \(move.from) was lost\(since)\(decision).\(stays ? "" : " It returns when \(move.from) is back.")"
-            ]
-        case .drained: return ["\(start), because \(move.from) is being emptied."]
-        case .rebalanced: return ["\(start), because \(move.from) had more to do."]
+            let decision = move.base.isEmpty ? "" : "; rescheduled by \(move.driver), for version \(version)"
+            let back = stays ? "" : " It moves back when \(move.from) recovers."
+            return ["\(start), because \(move.from) failed\(since)\(decision).\(back)"]
+        case .drained: return ["\(start), because \(move.from) is being drained."]
+        case .rebalanced: return ["\(start) to rebalance the cluster."]
         }
     }
 

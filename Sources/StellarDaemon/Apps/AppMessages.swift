@@ -62,7 +62,7 @@ extension PeerAppRecord {
 }
 
 extension AppRecords {
-    /// nil unless the first message is an app's revision.
+    /// Returns nil unless the first message is an app's revision.
     init?(_ messages: [PeerAppRecord]) {
         guard let revision = messages.first else { return nil }
         self.init(revision: revision.entry, others: messages.dropFirst().map(\.entry))

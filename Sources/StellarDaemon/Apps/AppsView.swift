@@ -34,7 +34,7 @@ package struct AppsView: Sendable {
         // Leave out services that were deleted individually, so that redeploying this definition does not restore them.
         var app = desired.app
         app.services = desired.services
-        // The volumes of images are not part of the app file.
+        // Volumes declared by an image are not part of the app file.
         for index in app.services.indices { app.services[index].volumes.removeAll(where: \.isOfImage) }
         message.definition = ApplicationCreateRequest(app)
         return message
@@ -74,14 +74,14 @@ package struct AppsView: Sendable {
         }
     }
 
-    private func picture() async -> AppsPicture {
+    private func picture() async -> AppsSnapshot {
         let all = await nodes()
         return await reconciler.picture(Dictionary(all.map { ($0.id, $0) }, uniquingKeysWith: { first, _ in first }))
     }
 }
 
 /// A snapshot of this node's view of all apps.
-struct AppsPicture: Sendable {
+struct AppsSnapshot: Sendable {
     var own: String
     var cache: AppCache
     /// The status of each replica on this node.
@@ -107,7 +107,8 @@ struct AppsPicture: Sendable {
         node(name).isAvailable && status(id, on: name)?.state == .known(.running)
     }
 
-    /// Why replicas wait for their volumes, with the choices. A replica that runs is left out: its node knows better than the store.
+    /// Returns the volume problems of each replica, with possible remedies. Running replicas are omitted, because their
+    /// node's status is more current than the store.
     func volumeProblems(of desired: DesiredApp) -> [ContainerID: [String]] {
         volumes.problemsOfReplicas(in: desired).filter { !isRunning($0.key, on: desired.assignment[$0.key] ?? "") }
     }
@@ -139,11 +140,11 @@ struct AppsPicture: Sendable {
         ContainerID(message.name).flatMap { desired.app.service(named: $0.service) }
     }
 
-    /// Returns a status such as `ctr-01 pulls its images since 2026-01-02T03:04:05Z`.
+    /// Returns a status such as `ctr-01 is pulling images since 2026-01-02T03:04:05Z`.
     func pullMessage(for command: PendingCommand) -> String {
-        let since = "its images since \(WallClock.rfc3339(command.write.time))"
+        let since = "images since \(WallClock.rfc3339(command.write.time))"
         let node = node(command.node)
-        return node.isAvailable ? "\(command.node) pulls \(since)" : "\(node.standing); it pulled \(since)"
+        return node.isAvailable ? "\(command.node) is pulling \(since)" : "\(node.standing); it was pulling \(since)"
     }
 
     /// Returns the API message for an app. As in the original Go implementation, the message has one `Service` per
@@ -231,10 +232,10 @@ extension ReplicaStatus {
 }
 
 extension Reconciler {
-    func picture(_ nodes: [String: NodeView]) -> AppsPicture {
+    func picture(_ nodes: [String: NodeView]) -> AppsSnapshot {
         let volumes = VolumesView(cache: cache, nodes: Array(nodes.values), now: clock.unixSeconds)
         let cache = cache.current
-        return AppsPicture(
+        return AppsSnapshot(
             own: node.id,
             cache: cache,
             statuses: statuses,

@@ -1,9 +1,9 @@
 import StellarCore
 import StellarState
 
-/// The last check of a deploy or rollback whose replicas are ready: can clients use the app?
+/// Checks that clients can reach an app, once the replicas of a deploy or rollback are ready.
 struct DeployOutcome {
-    /// Why the command must fail; `service` has the form `app.service`.
+    /// The reason the command must fail, if any. `service` has the form `app.service`.
     private(set) var failure: (service: String, reason: String)?
     /// The lines that tell the user what was deployed.
     private(set) var summary: [String] = []
@@ -20,7 +20,7 @@ struct DeployOutcome {
         let missing = nodes.filter { !$0.isAvailable && $0.status != .left }.map(\.id).sorted()
         if !missing.isEmpty {
             warnings.append(
-                "these nodes are unreachable, and get this version when they are back: \(missing.joined(separator: ", "))"
+                "unreachable nodes will get this version when they reconnect: \(missing.joined(separator: ", "))"
             )
         }
         for service in desired.app.services where service.job == nil && failure == nil {
@@ -32,14 +32,14 @@ struct DeployOutcome {
                 failure = (
                     name,
                     "\(name) has no replica on a reachable node: \(standing). "
-                        + "The deploy is saved, and that node applies it when it is back. See: sctl why \(name)"
+                        + "The deploy is saved, and the node will apply it when it reconnects. See: sctl why \(name)"
                 )
             } else if isProxyDown, ProxyRoutes([desired]).routes.values.contains(where: { $0.services.contains(name) })
             {
                 failure = (
                     name,
                     "\(name) is running, but its URLs do not work, because no node is running the proxy. "
-                        + "They work as soon as the proxy starts. See: sctl proxy status"
+                        + "They will work as soon as the proxy starts. See: sctl proxy status"
                 )
             }
         }
@@ -52,7 +52,7 @@ struct DeployOutcome {
         summary = reports.isEmpty ? ["Deployed \(app)"] : reports.filter { $0.failure == nil }.map(\.summary)
         for warning in reports.flatMap(\.warnings) where !warnings.contains(warning) { warnings.append(warning) }
         guard let broken = reports.first(where: { $0.failure != nil }), let reason = broken.failure else { return }
-        let advice = isNew ? "" : ". The new version stays in place; to go back: sctl rollback \(app)"
+        let advice = isNew ? "" : ". The new version stays in place; to roll back: sctl rollback \(app)"
         failure = (broken.service, reason + advice)
     }
 }

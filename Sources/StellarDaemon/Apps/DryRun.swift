@@ -42,14 +42,14 @@ extension CommandPreview {
             message.node = step.node
             message.action = action
             var notes = note.map { [$0] } ?? []
-            if let from = step.from { notes.append("it was on \(from)") }
+            if let from = step.from { notes.append("moves from \(from)") }
             notes += (oldVolumes[step.slot.id] ?? []).filter { catalog.exists($0) && !used.contains($0) }
-                .map { "volume \($0) stays, unused" }
+                .map { "keeps unused volume \($0)" }
             notes += (newVolumes[step.slot.id] ?? []).filter { !catalog.exists($0) }.map {
                 "creates empty volume \($0)"
             }
             let node = views[step.node] ?? .unknown(step.node)
-            if !node.isAvailable { notes.append(node.whatWaits) }
+            if !node.isAvailable { notes.append(node.waitingMessage) }
             message.note = notes.joined(separator: "; ")
             return message
         }
@@ -133,7 +133,7 @@ extension AppCommand {
         } else if request.hasDelete {
             self = .delete(request.delete.name)
         } else {
-            throw AppError(.invalidArgument, "say what to plan: create, scale or delete")
+            throw AppError(.invalidArgument, "the plan request must contain a create, scale or delete command")
         }
     }
 }

@@ -111,7 +111,7 @@ struct RemoteNode: AppNode {
             throw NodeUnreachable(reason: Cause(of: error))
         }
         guard let outcome else {
-            throw NodeUnreachable(reason: Cause(.unavailable, "\(view.address) ended the call without an outcome"))
+            throw NodeUnreachable(reason: Cause(.unavailable, "\(view.address) ended the call without a result"))
         }
         if outcome.hasFailure {
             throw Cause(ErrorCode(rawValue: Int(outcome.failure.code)) ?? .unknown, outcome.failure.reason)
@@ -159,7 +159,7 @@ struct RemoteNode: AppNode {
             throw error
         }
         guard let outcome = events.outcome else {
-            throw RPCError(.unavailable, "\(view.address) ended the call without an outcome")
+            throw RPCError(.unavailable, "\(view.address) ended the call without a result")
         }
         return outcome
     }

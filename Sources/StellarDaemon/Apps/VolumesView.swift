@@ -11,7 +11,8 @@ struct VolumesView: Sendable {
     /// Seconds since 1970.
     var now: Int64
 
-    /// Why each replica of an app cannot use its volumes, with the choices. Replicas that can use them are left out.
+    /// Returns the volume problems of each of an app's replicas, with possible remedies. Replicas without problems are
+    /// omitted.
     func problemsOfReplicas(in desired: DesiredApp) -> [ContainerID: [String]] {
         let users = desired.volumeUsers
         guard !users.isEmpty else { return [:] }
@@ -30,7 +31,8 @@ struct VolumesView: Sendable {
         return problems
     }
 
-    /// Losing a volume is a problem if a service has that volume, and otherwise only a warning.
+    /// The volume findings for `sctl cluster health`. An unusable volume is a problem if a service uses it, and a
+    /// warning otherwise.
     var health: (problems: [String], warnings: [String]) {
         var problems = Set(cache.current.apps.values.flatMap { problemsOfReplicas(in: $0).values.joined() })
         var warnings: [String] = []
@@ -47,7 +49,7 @@ struct VolumesView: Sendable {
         if let name = request.names.first(where: { Selection($0) == nil && VolumeID($0) == nil }) {
             throw ClusterError(
                 .invalidArgument,
-                "invalid name \"\(name)\": name a volume, an app, a service or a replica"
+                "invalid name \"\(name)\": specify a volume, an app, a service or a replica"
             )
         }
         func select(_ volumes: [VolumeID]) -> Set<VolumeID> {
@@ -115,7 +117,7 @@ struct VolumesView: Sendable {
         return rows
     }
 
-    /// During a rollout, the services of every revision count.
+    /// Returns the services that use a volume. During a rollout, this includes the services of older revisions.
     private func services(using volume: VolumeID) -> [Service] {
         (cache.current.apps[volume.app]?.specs ?? []).flatMap { $0.services(using: volume) }
     }

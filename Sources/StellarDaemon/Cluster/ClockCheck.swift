@@ -1,46 +1,48 @@
 import StellarCore
 
-/// Compares this node's wall clock with those of the other nodes. Each node reports what is wrong with its own clock.
+/// Compares this node's wall clock with the clocks of the other nodes. Each node reports only its own clock problems.
 enum ClockCheck {
-    /// Clocks that are synchronized differ by less, and a report of a clock arrives within it.
+    /// The allowed skew. It covers both the drift between synchronized clocks and the delay of a clock report.
     static let tolerance = Duration.seconds(5)
 
-    /// - Parameters:
-    ///   - offsets: by node, how far its clock is ahead of this node's.
-    /// - Returns: what is wrong with this node's clock, in words; nil if nothing is.
+    /// Describes a problem with this node's clock, or returns nil if there is none.
+    ///
+    /// - Parameter offsets: How far each node's clock is ahead of this node's, keyed by node name.
     static func problem(_ offsets: [String: Duration]) -> String? {
         let advice = "; synchronize the clocks (see: timedatectl)"
-        // Of two clocks nobody knows which is right.
+        // With only two clocks, there is no way to tell which one is right.
         if offsets.count == 1, let (name, offset) = offsets.first {
             guard isWrong(offset) else { return nil }
             return "this node's clock is \(words(.zero - offset)) that of \(name)\(advice)"
         }
         let all = (offsets.values + [.zero]).sorted()
-        // The median. Of an even number, the middle one that is nearer to this node's.
+        // The median. For an even count, use the middle value that is closer to this node's clock.
         let middle = [all[(all.count - 1) / 2], all[all.count / 2]].min { magnitude($0) < magnitude($1) } ?? .zero
         return isWrong(middle) ? "this node's clock is \(words(.zero - middle)) those of the other nodes\(advice)" : nil
     }
 
-    /// Stamps are ahead of all clocks: of two writes on two sides of a split, the later one may lose.
+    /// Describes the problem that the store's timestamps are ahead of all clocks, or returns nil if they are not. In
+    /// that state, the later of two writes on different sides of a network partition may lose.
     ///
     /// - Parameters:
-    ///   - lead: by how much.
-    ///   - absent: the nodes for which the correction waits.
+    ///   - lead: How far the timestamps are ahead.
+    ///   - absent: The nodes that the correction is waiting for.
     static func problem(lead: Duration, absent: [String] = []) -> String? {
         guard lead > tolerance else { return nil }
-        let ahead = "the store's time is \(RelativeTime.format(lead)) ahead of all clocks, because a node's clock was; "
+        let ahead =
+            "the store's timestamps are \(RelativeTime.format(lead)) in the future because a node's clock was ahead; "
         guard let first = absent.first else {
-            return ahead + "it is corrected when all nodes are connected for some minutes with the right time"
+            return ahead + "this is corrected once all nodes have been connected with the right time for a few minutes"
         }
-        return ahead + "it is corrected when \(absent.joined(separator: ", ")) is back; "
-            + "of a node that does not come back, say so: sctl cluster forget \(first)"
+        return ahead + "the correction is waiting for \(absent.joined(separator: ", ")) to come back; "
+            + "if a node is gone for good, run: sctl cluster forget \(first)"
     }
 
     private static func isWrong(_ offset: Duration) -> Bool { magnitude(offset) > tolerance }
 
     private static func magnitude(_ offset: Duration) -> Duration { offset < .zero ? .zero - offset : offset }
 
-    /// `3 minutes ahead of`
+    /// Formats an offset, such as `3 minutes ahead of`.
     private static func words(_ offset: Duration) -> String {
         "\(RelativeTime.format(magnitude(offset))) \(offset < .zero ? "behind" : "ahead of")"
     }

@@ -5,14 +5,15 @@ import StellarState
 import StellarStore
 import SwiftProtobuf
 
-/// Quarantined writes: no node can decide whether they count, so people do.
+/// Operations on quarantined writes, which an operator has to accept or drop because no node can tell if they are
+/// valid.
 ///
-/// To accept a write, one of the nodes that hold it writes it again: like any write it reaches all nodes, and supersedes the
+/// To accept a write, one node that holds it writes it again. The new write replicates as usual and supersedes the
 /// quarantined one. To drop a write, each node removes it.
 extension ClusterOperations {
     func quarantineHere() -> [ClusterQuarantined] { store.snapshot().quarantined.map(\.message) }
 
-    /// Each write once, by bucket, key and age.
+    /// Lists the quarantined writes of all nodes without duplicates, sorted by bucket, key and time.
     func quarantine() async -> (writes: [ClusterQuarantined], outcomes: [NodeOutcome]) {
         let shares = await everywhere(here: { quarantineHere() }, there: { try await $0.quarantine() })
         var writes: [String: ClusterQuarantined] = [:]
@@ -22,7 +23,7 @@ extension ClusterOperations {
         return (writes.values.sorted(by: ClusterQuarantined.areInOrder), shares.outcomes())
     }
 
-    /// - Parameter ids: those that this node does not hold are ignored.
+    /// - Parameter ids: The ids of the writes. Ids that this node does not hold are ignored.
     func changeQuarantineHere(_ change: QuarantineChange, _ ids: [String]) async throws {
         let entries = store.snapshot().quarantined.map(\.entry).filter { ids.contains($0.id) }
         switch change {
@@ -31,7 +32,7 @@ extension ClusterOperations {
         }
     }
 
-    /// - Parameter names: ids, or keys of which one write alone is quarantined.
+    /// - Parameter names: Write ids, or keys that have exactly one quarantined write.
     func changeQuarantine(
         _ change: QuarantineChange,
         _ names: [String]
@@ -50,7 +51,7 @@ extension ClusterOperations {
         _ outcomes: [NodeOutcome]
     ) throws(ClusterError) -> [ClusterQuarantined] {
         guard !names.isEmpty, !names.contains("") else {
-            throw ClusterError(.invalidArgument, "say which writes: their ids, or their keys")
+            throw ClusterError(.invalidArgument, "specify the writes by id or by key")
         }
         var selected: [String: ClusterQuarantined] = [:]
         for name in names {
@@ -59,14 +60,14 @@ extension ClusterOperations {
             guard let write = named.first else {
                 let silent = outcomes.filter { $0.state != .done }.map(\.node).sorted()
                 let others =
-                    silent.isEmpty ? "" : " on a node that responds; these do not: \(silent.joined(separator: ", "))"
-                throw ClusterError(.notFound, "there is no quarantined write \(name)\(others)")
+                    silent.isEmpty ? "" : " on the reachable nodes; no response from: \(silent.joined(separator: ", "))"
+                throw ClusterError(.notFound, "quarantined write \(name) not found\(others)")
             }
             guard named.count == 1 else {
                 let ids = named.map(\.id).joined(separator: ", ")
                 throw ClusterError(
                     .failedPrecondition,
-                    "\(named.count) writes of \(name) are quarantined; say which: \(ids)"
+                    "\(named.count) writes of \(name) are quarantined; specify one by id: \(ids)"
                 )
             }
             selected[write.id] = write
@@ -74,7 +75,7 @@ extension ClusterOperations {
         return selected.values.sorted(by: ClusterQuarantined.areInOrder)
     }
 
-    /// Has one of the nodes that hold a write make it again; then no node needs to hold it.
+    /// Asks one holder of each write to write it again, and then drops it from all quarantines.
     private func accept(_ writes: [ClusterQuarantined]) async throws -> [NodeOutcome] {
         let holders = Dictionary(grouping: writes) { $0.nodes.contains(own.id) ? own.id : $0.nodes.first ?? "" }
             .mapValues { $0.map(\.id) }
@@ -98,7 +99,7 @@ extension ClusterOperations {
             case nil: outcomes.append(NodeOutcome(node: name, state: .lost))
             }
         }
-        // A node that is not reached now does the same when the new write arrives.
+        // A node that is unreachable now drops its copy when the new write arrives.
         if !accepted.isEmpty { _ = try? await drop(accepted) }
         return outcomes
     }
@@ -110,7 +111,7 @@ extension ClusterOperations {
     }
 }
 
-/// What to do with a quarantined write.
+/// The action to take on a quarantined write.
 enum QuarantineChange: Sendable, Hashable {
     case accept
     case drop
@@ -121,11 +122,11 @@ enum QuarantineChange: Sendable, Hashable {
         case .accept: self = .accept
         case .drop: self = .drop
         case .unknown, .UNRECOGNIZED:
-            throw ClusterError(.invalidArgument, "change: say whether to accept or drop the writes")
+            throw ClusterError(.invalidArgument, "invalid change: specify accept or drop")
         }
     }
 
-    /// The same change for another node.
+    /// Builds the request that applies this change on another node.
     fileprivate func request(_ ids: [String]) -> PeerNodeChangeQuarantineRequest {
         .with {
             $0.change = self == .accept ? .accept : .drop
@@ -135,7 +136,7 @@ enum QuarantineChange: Sendable, Hashable {
 }
 
 extension StoreEntry {
-    /// `origin/stamp`, the stamp in hexadecimal: a node gives none twice.
+    /// A unique id of the form `origin/stamp`, with the stamp in hexadecimal. A node never reuses a stamp.
     fileprivate var id: String { "\(origin)/\(String(stamp.rawValue, radix: 16))" }
 }
 
@@ -158,7 +159,7 @@ extension StoreQuarantineReason {
         switch self {
         case .farFuture: "its timestamp is after the year 2100"
         case .perhapsDeleted:
-            "its node was disconnected for so long that it may have been deleted meanwhile"
+            "its node was disconnected for so long that the key may have been deleted in the meantime"
         }
     }
 }

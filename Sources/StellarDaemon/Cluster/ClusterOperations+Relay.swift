@@ -5,12 +5,12 @@ import StellarState
 import SwiftProtobuf
 
 extension ClusterOperations {
-    /// The API of another node, for calls without a deadline. The calls carry ``Requester/current``.
+    /// Returns a client for another node's API. Its calls have no deadline and carry ``Requester/current``.
     ///
-    /// - Throws: ``ClusterError`` where the node is not reachable.
+    /// - Throws: ``ClusterError`` if the node is unknown or unreachable.
     func client(of name: String) async throws -> StellarClient {
         guard let node = await nodes().first(where: { $0.id == name }) else {
-            throw ClusterError(.notFound, "there is no node \(name)")
+            throw ClusterError(.notFound, "node \(name) not found")
         }
         guard node.isReachable else { throw ClusterError(.unavailable, node.standing) }
         var client = try await clients.client(node, limit: nil)
@@ -18,10 +18,10 @@ extension ClusterOperations {
         return client
     }
 
-    /// Passes a call on to another node: both directions, each no faster than its end takes it.
+    /// Forwards a bidirectional call to another node, with backpressure in both directions.
     ///
-    /// - Parameter first: instead of the request that was read already.
-    /// - Throws: ``ClusterError`` where the node is not there; the error of its response.
+    /// - Parameter first: The request to send in place of the one that was already read.
+    /// - Throws: ``ClusterError`` if the node is unknown or unreachable, or the error that the node returns.
     func relay<Request: Message, Response: Message>(
         _ method: RPCMethod,
         to name: String,

@@ -3,11 +3,11 @@ import StellarState
 import StellarStore
 import SwiftProtobuf
 
-/// How far each node's copy of the replicated store is.
+/// The replication status of the store on each node.
 extension ClusterOperations {
-    /// For ``converge(limit:)`` where the client gives no limit.
+    /// The default timeout of ``converge(limit:)``.
     static let convergeLimit = Duration.seconds(10)
-    /// A call does not wait for the end of a network split of hours.
+    /// The maximum timeout, so that a call does not wait out a network partition that lasts for hours.
     static let maximumConvergeLimit = Duration.seconds(600)
 
     func storeHere() -> ClusterStoreStatus {
@@ -26,7 +26,7 @@ extension ClusterOperations {
         return status
     }
 
-    /// Each node's copy, and what it lacks of the others'. A node that does not respond has no copy.
+    /// Returns each node's store status and how far it lags behind the others. An unreachable node has no store status.
     func status(now: Int64) async -> [ClusterNodeStatus] {
         let shares = await everywhere(here: { storeHere() }, there: { try await $0.storeStatus() })
         var found = shares.map { share in
@@ -54,7 +54,7 @@ extension ClusterOperations {
         }
     }
 
-    /// Waits until the live nodes have the writes of this node up to now.
+    /// Waits until the live nodes have received all writes that this node has made so far.
     func converge(limit: Duration) async -> [StoreConvergence] {
         await store.waitConverged(store.ownStamp, within: min(limit, Self.maximumConvergeLimit))
     }

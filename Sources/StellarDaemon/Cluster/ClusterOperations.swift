@@ -7,7 +7,7 @@ import StellarStore
 import StellarSystem
 import SwiftProtobuf
 
-/// What all nodes do together: this one does its share, the others are called, and each outcome is reported.
+/// Runs operations across the cluster: locally on this node and by RPC on the others, with a result for each node.
 struct ClusterOperations: Sendable {
     var own: Node
     var gossip: any GossipPort
@@ -15,16 +15,16 @@ struct ClusterOperations: Sendable {
     var store: ReplicatedStore
     var clients: NodeClients
     var clock = HostClock.system
-    /// The longest wait for the response of a node.
+    /// The timeout for each node's response.
     var limit = NodeClients.responseLimit
 
     /// All nodes, this one first.
     func nodes() async -> [NodeView] { NodeView.all(await gossip.members(), own: own) }
 
-    /// Has nodes do their shares: this node itself; the reachable others, called at the same time.
+    /// Runs `here` on this node, and `there` concurrently on all other reachable nodes.
     ///
-    /// - Parameter nodes: nil: all.
-    /// - Returns: The share of each node, in their order.
+    /// - Parameter nodes: The nodes to include, or nil for all nodes.
+    /// - Returns: One result per node, in the same order.
     func everywhere<Value: Sendable>(
         _ nodes: [NodeView]? = nil,
         here: () async throws -> Value,
@@ -33,7 +33,7 @@ struct ClusterOperations: Sendable {
         await everywhere(nodes, here: here, withClient: { try await there($0.peerNode) })
     }
 
-    /// The same for calls to any of the other nodes' services.
+    /// Runs an operation on several nodes, with access to all of their services.
     func everywhere<Value: Sendable>(
         _ nodes: [NodeView]? = nil,
         here: () async throws -> Value,
@@ -55,7 +55,7 @@ struct ClusterOperations: Sendable {
 
     // MARK: Forgetting a node
 
-    /// Whether gossip knew the node to forget.
+    /// Whether gossip knew the node that was to be forgotten.
     enum Forgetting: Sendable, Hashable {
         case forgotten
         case unknown
@@ -63,18 +63,21 @@ struct ClusterOperations: Sendable {
 
     func forgetHere(_ name: String) async throws {
         guard name != own.id else {
-            throw ClusterError(.failedPrecondition, "\(name) is this node, which leaves with: cluster leave")
+            throw ClusterError(
+                .failedPrecondition,
+                "\(name) cannot forget itself; to leave the cluster, run: sctl cluster leave"
+            )
         }
         do {
             try await gossip.forget(name)
         } catch  where Cause(of: error).code == .notFound && store.absentMembers.contains(name) {
-            // Only the store waits for it.
+            // Gossip no longer knows the node, but the store is still waiting for it.
         }
         store.forget(name)
     }
 
     func forget(_ name: String) async throws -> [NodeOutcome] {
-        guard !name.isEmpty else { throw ClusterError(.invalidArgument, "node is empty: say which node to forget") }
+        guard !name.isEmpty else { throw ClusterError(.invalidArgument, "specify the node to forget") }
         let others = await nodes().filter { $0.id != name }
         // If the node is alive here, or is this one, no node forgets it.
         let here = try await Self.forgetting { try await forgetHere(name) }
@@ -85,9 +88,9 @@ struct ClusterOperations: Sendable {
         }
         // After all nodes restarted, only the store knows it.
         guard try await release(name, isMember: shares.contains { $0.value == .forgotten }) else {
-            throw ClusterError(.notFound, "there is no node \(name)")
+            throw ClusterError(.notFound, "node \(name) not found")
         }
-        // A dead node learns of it from the store when it comes back (``ForgottenNodes``).
+        // A node that is down learns of this from the store when it comes back (``ForgottenNodes``).
         return shares.outcomes().filter { $0.state != .dead && $0.state != .withoutAPI }
     }
 
@@ -100,10 +103,10 @@ struct ClusterOperations: Sendable {
         }
     }
 
-    /// Deletes a node's claim of a subnet, and all its statuses. Nodes that are down now learn from this that it is forgotten, also if it
-    /// never reported anything.
+    /// Deletes a node's subnet claim and all of its status records. The tombstones tell nodes that are currently down
+    /// that it was forgotten, even if it never reported anything.
     ///
-    /// - Returns: whether there was such a node.
+    /// - Returns: Whether the node existed.
     private func release(_ name: String, isMember: Bool) async throws -> Bool {
         var deletes = Set(store.deletesOfRecords(ownedBy: name))
         if isMember { deletes.insert(Tables.nodeInfo.delete(name)) }
@@ -135,9 +138,9 @@ struct ClusterOperations: Sendable {
         try await keyring.change(change.change, change.key, fingerprint: change.fingerprint)
     }
 
-    /// Changes the keyrings of all nodes that respond, unless that would cut one of them off.
+    /// Changes the keyrings of all reachable nodes, unless that would disconnect one of them.
     ///
-    /// - Parameter nodes: nil: all.
+    /// - Parameter nodes: The nodes to change, or nil for all nodes.
     func changeKey(
         _ change: GossipKeyChange,
         of nodes: [NodeView]? = nil
@@ -151,7 +154,7 @@ struct ClusterOperations: Sendable {
 
     // MARK: Round trips
 
-    /// The round trips that each node measured, by the name of the other node.
+    /// Returns the round-trip times that each node measured, keyed by the name of the other node.
     func roundTrips() async -> [NodeResult<[String: Duration]>] {
         await everywhere {
             await gossip.roundTrips()

@@ -6,17 +6,17 @@ import StellarSystem
 
 /// Forgets the nodes that the others forgot while this one was unreachable.
 ///
-/// `cluster forget` deletes what the node reported of itself, in the replicated store. So every node learns of it, also one
-/// that was dead at the time of the command. A member that never reported anything, such as Serf's agent or an invented one, goes
-/// by itself when it has been dead for an hour.
+/// `sctl cluster forget` deletes the node's status from the replicated store, so every node learns of it, even one that
+/// was down at the time. A member that never reported a status, such as a Serf agent or a forged member, is forgotten
+/// automatically after it has been down for an hour.
 struct ForgottenNodes: Sendable {
     static let period = Duration.seconds(15)
-    /// A person may look for it this long.
+    /// How long a member without a status stays visible, so that an operator can investigate it.
     static let limitWithoutStatus = Duration.seconds(3600)
 
     var store: any StorePort
     var gossip: any GossipPort
-    /// Forgets a node here.
+    /// Forgets a node locally.
     var forget: @Sendable (String) async throws -> Void
 
     func run(clock: HostClock, logger: Logger) async {
@@ -26,9 +26,9 @@ struct ForgottenNodes: Sendable {
 
     func check() async {
         let members = await gossip.members()
-        // Another node may have named it after this one had forgotten it.
+        // Another node may have mentioned the name after this node had forgotten it.
         for name in store.absentMembers where !members.contains(where: { $0.name == name }) {
-            // A node reports itself before it writes anything else.
+            // A node writes its status before anything else.
             let hasReported = store.entry(name, in: Tables.nodeInfo) != nil
             if store.isForgotten(name) || !hasReported && store.hasSynced { store.forget(name) }
         }
@@ -36,7 +36,7 @@ struct ForgottenNodes: Sendable {
             let entry = store.entry(member.name, in: Tables.nodeInfo)
             let isForgotten = entry?.isTombstone ?? (store.hasSynced && member.lastSeen >= Self.limitWithoutStatus)
             guard !member.isSelf, isForgotten else { continue }
-            // A node that comes back in this moment is not forgotten.
+            // This fails, as it should, if the node has just come back.
             try? await forget(member.name)
         }
     }

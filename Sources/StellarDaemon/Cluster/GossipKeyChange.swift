@@ -4,10 +4,10 @@ import StellarGossip
 import StellarState
 import SwiftProtobuf
 
-/// A change of one gossip key, as a request names it.
+/// A requested change to one gossip key.
 struct GossipKeyChange: Sendable, Hashable {
     var change: KeyChange
-    /// nil: the key with the fingerprint.
+    /// nil if the key is identified only by its fingerprint.
     var key: GossipKey?
     var fingerprint: String
 
@@ -24,22 +24,22 @@ struct GossipKeyChange: Sendable, Hashable {
         case .use: change = .use
         case .remove: change = .remove
         case .unknown, .UNRECOGNIZED:
-            throw ClusterError(.invalidArgument, "change: say whether to add, use or remove the key")
+            throw ClusterError(.invalidArgument, "invalid change: specify add, use or remove")
         }
         guard !key.isEmpty else {
             guard change != .add, !fingerprint.isEmpty else {
-                throw ClusterError(.invalidArgument, "key is empty: say which key")
+                throw ClusterError(.invalidArgument, "no key specified")
             }
             (self.key, self.fingerprint) = (nil, fingerprint)
             return
         }
         guard let bytes = GossipKey(Array(key)) else {
-            throw ClusterError(.invalidArgument, "key has \(key.count) bytes; a key has 16, 24 or 32")
+            throw ClusterError(.invalidArgument, "invalid key size of \(key.count) bytes: use 16, 24 or 32 bytes")
         }
         (self.key, self.fingerprint) = (bytes, bytes.fingerprint)
     }
 
-    /// The same change for another node.
+    /// The request that applies this change on another node.
     var request: PeerNodeChangeKeysRequest {
         .with {
             switch change {

@@ -3,20 +3,20 @@ import StellarAPI
 import StellarGossip
 import StellarSystem
 
-/// Where the keys come from when the daemon starts.
+/// Loads the gossip keys when the daemon starts.
 enum GossipKeySource {
-    /// What was found, and what is to be said of it.
+    /// The loaded keys, with an optional warning.
     struct Found: Sendable, Hashable {
         var keyring: Keyring?
-        /// It is not in the file yet.
+        /// Whether the keyring still has to be saved to the file.
         var isNew = false
         var warning: String?
     }
 
-    /// The keyring of the file, or else a new one of the configured key, which belongs into the file once the daemon has
-    /// its ports: one that could not start has not decided anything.
+    /// Loads the keyring from the file, or creates one from the configured key. The caller saves a new keyring only
+    /// after the daemon has bound its ports, so that a failed start leaves nothing behind.
     ///
-    /// The file counts more: the keys may have been changed since the configuration was written.
+    /// The file takes precedence, because the keys may have been rotated since the configuration was written.
     static func load(_ configured: String, file: KeyringFile) throws -> Found {
         let given = try configured.isEmpty ? nil : key(configured)
         if let keyring = try file.load() {
@@ -24,21 +24,21 @@ enum GossipKeySource {
             return Found(
                 keyring: keyring,
                 warning:
-                    "the key of --gossip-key is not in \(file.path), whose keys are in use; add it with: sctl cluster keys "
-                    + "add, or remove the file"
+                    "ignoring --gossip-key because the keys in \(file.path) take precedence; "
+                    + "add the key with sctl cluster keys add, or remove the file"
             )
         }
         guard let given else { return Found() }
         return Found(keyring: Keyring(given), isNew: true)
     }
 
-    /// - Parameter text: A key, or the path of a file with one. It is shown in no error, unless it is a file.
+    /// - Parameter text: A key, or the path of a key file. Errors include it only if it is a path.
     private static func key(_ text: String) throws -> GossipKey {
         do throws(GossipKeyText.Problem) {
             return try checked(try GossipKeyText.read(text))
         } catch {
             guard access(text, F_OK) == 0 else {
-                throw StartError("--gossip-key: \(error); nor is it a file that is there", status: .badConfiguration)
+                throw StartError("--gossip-key: \(error), and no file has that path", status: .badConfiguration)
             }
         }
         try Disk.requireSecret(text, option: "--gossip-key")

@@ -1,9 +1,9 @@
 import StellarAPI
 import StellarState
 
-/// The keyrings of all nodes beside each other: what is shown of them, and whether a change may be made.
+/// Compares the keyrings of all nodes, to list the keys and to check whether a change is safe.
 enum KeyRotation {
-    /// The keys of one node, by their fingerprints, the primary one first; none where it does not encrypt.
+    /// One node's keys, with the primary key first. Empty if the node does not encrypt gossip.
     struct Ring: Sendable, Hashable {
         var node: String
         var keys: [Key]
@@ -15,7 +15,7 @@ enum KeyRotation {
         var size: Int
     }
 
-    /// Each key once, those that are primary on the most nodes first.
+    /// Lists each key once, sorted by the number of nodes on which it is the primary key.
     static func table(_ rings: [Ring]) -> [ClusterKey] {
         var keys: [String: ClusterKey] = [:]
         for ring in rings.sorted(by: { $0.node < $1.node }) {
@@ -32,7 +32,7 @@ enum KeyRotation {
         }
     }
 
-    /// What forbids a change, so that no step of a rotation cuts off a node that responds.
+    /// Returns an error if the change is invalid or would disconnect a reachable node.
     static func objection(to change: KeyChange, _ fingerprint: String, _ rings: [Ring]) -> ClusterError? {
         func names(_ condition: (Ring) -> Bool) -> String? {
             let names = rings.filter(condition).map(\.node).sorted()
@@ -42,7 +42,7 @@ enum KeyRotation {
         if let plain = names({ $0.keys.isEmpty }) {
             return ClusterError(
                 .failedPrecondition,
-                "gossip is not encrypted on \(plain); a first key is given to all nodes at their start, with --gossip-key"
+                "gossip is not encrypted on \(plain); to set the first key, start all nodes with --gossip-key"
             )
         }
         switch change {
@@ -54,11 +54,14 @@ enum KeyRotation {
             if change == .use, let without = names({ !has($0) }) {
                 return ClusterError(
                     .failedPrecondition,
-                    "\(without) could not read what is encrypted with \(fingerprint); add the key there first"
+                    "key \(fingerprint) is missing on \(without); add the key there first"
                 )
             }
             if change == .remove, let users = names({ $0.keys.first?.fingerprint == fingerprint }) {
-                return ClusterError(.failedPrecondition, "\(fingerprint) is in use on \(users); use another key first")
+                return ClusterError(
+                    .failedPrecondition,
+                    "\(fingerprint) is the primary key on \(users); switch to another key first"
+                )
             }
             return nil
         }

@@ -5,20 +5,20 @@ import StellarGossip
 import StellarRPC
 import StellarSystem
 
-/// The keyring on the disk: a JSON list of the keys in base64, the primary one first, as serf has it. Root alone reads it.
+/// The keyring file: a JSON list of base64 keys with the primary key first, as in Serf. Only root can read it.
 struct KeyringFile: Sendable {
     var path: String
 
-    /// Far more than ``KeyringKeeper/maximumKeys`` take.
+    /// Far more than ``KeyringKeeper/maximumKeys`` keys need.
     private static let maximumBytes = 64 << 10
 
-    /// - Returns: nil where there is none.
-    /// - Throws: ``StartError``, which never shows what is in the file.
+    /// - Returns: nil if the file does not exist.
+    /// - Throws: ``StartError``, which never includes the file's contents.
     func load() throws -> Keyring? {
         guard access(path, F_OK) == 0 else { return nil }
         try Disk.requireSecret(path)
         guard let text = ProcFile.read(path, limit: Self.maximumBytes) else {
-            throw StartError("cannot read the gossip keys of \(path): \(String(cString: strerror(errno)))")
+            throw StartError("cannot read the gossip keys from \(path): \(String(cString: strerror(errno)))")
         }
         guard let node = try? JSONReader.read(Array(text.utf8), maximumSize: Self.maximumBytes),
             case .array(let elements) = node.value
@@ -41,12 +41,15 @@ struct KeyringFile: Sendable {
             keys.append(key)
         }
         guard let keyring = try? Keyring(keys) else {
-            throw StartError("\(path) has no key; remove it to go without encryption", status: .badConfiguration)
+            throw StartError(
+                "\(path) contains no keys; remove the file to run without encryption",
+                status: .badConfiguration
+            )
         }
         return keyring
     }
 
-    /// Durable when it returns; a crash leaves the old keys or the new.
+    /// Saves the keyring atomically and durably.
     func save(_ keyring: Keyring) throws {
         let list = JSONNode(.array(keyring.keys.map { JSONNode(.string(GossipKeyText.base64($0.bytes))) }))
         try Disk.replace(path, with: list.text(indented: true), mode: 0o600, isDurable: true)
@@ -54,8 +57,8 @@ struct KeyringFile: Sendable {
 }
 
 extension GossipKey {
-    /// What may be shown of it: the first 8 bytes of its SHA-256, in hexadecimal. A key is random, so they do not help to
-    /// find it.
+    /// An identifier that is safe to display: the first 8 bytes of the key's SHA-256 hash, in hexadecimal. Keys are
+    /// random, so it does not help an attacker to guess one.
     var fingerprint: String {
         Digest.sha256(bytes).prefix(8).hexadecimal
     }

@@ -3,9 +3,10 @@ import StellarGossip
 import StellarState
 import StellarSystem
 
-/// This node's gossip keys: in its file and in use, in this order, so that no crash loses a key that others encrypt with.
+/// Manages this node's gossip keys. Changes are saved before they take effect, so that a crash cannot lose a key that
+/// other nodes use.
 actor KeyringKeeper {
-    /// Each packet that none fits is tried with all of them; a rotation needs two.
+    /// The limit is low because an undecryptable packet is tried with every key. A rotation needs only two.
     static let maximumKeys = 16
 
     private var keyring: Keyring?
@@ -19,23 +20,27 @@ actor KeyringKeeper {
         self.gossip = gossip
     }
 
-    /// The primary one first; none where gossip is not encrypted.
+    /// The keys, with the primary key first. Empty if gossip is not encrypted.
     var keys: [GossipKey] { keyring?.keys ?? [] }
 
-    /// - Parameters:
-    ///   - key: The key; nil where `fingerprint` says which of those that are here is meant.
-    /// - Returns: The key's fingerprint. What is so already is fine.
+    /// Adds, activates or removes a key. Repeating a change has no effect.
+    ///
+    /// - Parameter key: The key, or nil to look up an installed key by `fingerprint`.
+    /// - Returns: The key's fingerprint.
     func change(_ change: KeyChange, _ key: GossipKey?, fingerprint: String) async throws -> String {
         try await turn.withUncancelledLock(0) { try await self.changeInTurn(change, key, fingerprint) }
     }
 
     private func changeInTurn(_ change: KeyChange, _ key: GossipKey?, _ fingerprint: String) async throws -> String {
         guard var changed = keyring else {
-            throw ClusterError(.failedPrecondition, "gossip is not encrypted here; start the daemon with --gossip-key")
+            throw ClusterError(
+                .failedPrecondition,
+                "gossip is not encrypted on this node; start the daemon with --gossip-key"
+            )
         }
         guard let key = key ?? changed.keys.first(where: { $0.fingerprint == fingerprint }) else {
             if change == .remove { return fingerprint }
-            throw ClusterError(.notFound, "there is no key \(fingerprint) here; add it first")
+            throw ClusterError(.notFound, "key \(fingerprint) not found on this node; add it first")
         }
         do {
             switch change {
@@ -44,12 +49,15 @@ actor KeyringKeeper {
             case .remove: try changed.remove(key)
             }
         } catch KeyringError.isPrimary {
-            throw ClusterError(.failedPrecondition, "\(key.fingerprint) is in use here; use another key first")
+            throw ClusterError(
+                .failedPrecondition,
+                "\(key.fingerprint) is the primary key on this node; switch to another key first"
+            )
         } catch {
-            throw ClusterError(.notFound, "there is no key \(key.fingerprint) here; add it first")
+            throw ClusterError(.notFound, "key \(key.fingerprint) not found on this node; add it first")
         }
         guard changed.keys.count <= Self.maximumKeys else {
-            throw ClusterError(.resourceExhausted, "there are \(Self.maximumKeys) keys already; remove one first")
+            throw ClusterError(.resourceExhausted, "the keyring is full (\(Self.maximumKeys) keys); remove one first")
         }
         guard changed != keyring else { return key.fingerprint }
         let (file, written) = (file, changed)

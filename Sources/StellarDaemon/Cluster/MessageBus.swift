@@ -5,15 +5,16 @@ import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
-/// Passes messages from programs to programs on all nodes. Messages are not stored: only current subscribers receive them.
+/// A cluster-wide publish/subscribe bus. Messages are not stored, so only current subscribers receive them.
 final class MessageBus: Sendable {
     typealias Messages = AsyncThrowingStream<EventsMessage, any Error>
 
-    /// A message is a notice, not a transport.
+    /// The maximum message size. Messages are meant for notifications, not for bulk data.
     static let maximumBytes = 16 << 10
-    /// The most messages that wait for one subscriber: 4 MiB. The subscription of a slower one ends with the reason.
+    /// The queue length per subscriber (4 MiB at most). A subscriber that falls further behind is disconnected with an
+    /// error.
     static let maximumWaiting = 256
-    /// Of this node: together, slow ones can hold 64 MiB.
+    /// The limit per node. Together, slow subscribers can hold up to 64 MiB.
     static let maximumSubscribers = 16
 
     private struct Subscribers {
@@ -22,9 +23,9 @@ final class MessageBus: Sendable {
     }
 
     private let subscribers = Mutex(Subscribers())
-    /// A node that did not respond misses the messages of this time, so that the others do not wait for it again.
+    /// How long to skip a node after it failed to respond, so that it does not delay delivery to the others.
     private static let silence = Duration.seconds(10)
-    /// Messages of this node for all others, in their order.
+    /// The ordered queue of messages for the other nodes.
     private let outgoing: AsyncStream<EventsMessage>
     private let send: AsyncStream<EventsMessage>.Continuation
 
@@ -32,7 +33,7 @@ final class MessageBus: Sendable {
         (outgoing, send) = AsyncStream.makeStream(bufferingPolicy: .bufferingOldest(Self.maximumWaiting))
     }
 
-    /// - Throws: ``ClusterError`` for a wrong subject, or if there are too many subscribers.
+    /// - Throws: ``ClusterError`` if the subject is invalid or there are too many subscribers.
     func subscribe(to text: String) throws -> Messages {
         guard let pattern = Subject(text) else { throw Self.wrong(text) }
         let (messages, continuation) = Messages.makeStream(bufferingPolicy: .bufferingOldest(Self.maximumWaiting))
@@ -40,7 +41,8 @@ final class MessageBus: Sendable {
             guard subscribers.all.count < Self.maximumSubscribers else {
                 throw ClusterError(
                     .resourceExhausted,
-                    "this node has reached its limit of \(Self.maximumSubscribers) subscribers; subscribe at another node"
+                    "this node has reached its limit of \(Self.maximumSubscribers) subscribers; "
+                        + "subscribe on another node"
                 )
             }
             subscribers.next += 1
@@ -53,16 +55,19 @@ final class MessageBus: Sendable {
         return messages
     }
 
-    /// Passes a message to the subscribers of this node now, and to those of the others soon.
+    /// Delivers a message to local subscribers immediately, and queues it for the other nodes.
     func publish(_ message: EventsMessage) throws {
         guard let subject = Subject(message.subject), !subject.isPattern else { throw Self.wrong(message.subject) }
         guard try message.serializedData().count <= Self.maximumBytes else {
-            throw ClusterError(.invalidArgument, "a message must have at most \(Self.maximumBytes >> 10) KiB")
+            throw ClusterError(
+                .invalidArgument,
+                "the message is too large; the limit is \(Self.maximumBytes >> 10) KiB"
+            )
         }
         if case .dropped = send.yield(message) {
             throw ClusterError(
                 .resourceExhausted,
-                "\(Self.maximumWaiting) messages wait for the other nodes; try again soon"
+                "\(Self.maximumWaiting) messages are already queued for the other nodes; try again soon"
             )
         }
         deliver(message)
@@ -104,7 +109,7 @@ final class MessageBus: Sendable {
 }
 
 extension MessageBus {
-    /// What the original's daemons publish about an app.
+    /// Publishes an app event in the format of the original Stellar.
     func announce(app name: String, _ action: String) {
         announce(
             "stellar.services.application.v1",
@@ -113,9 +118,9 @@ extension MessageBus {
         )
     }
 
-    /// The same about the records of a name.
+    /// Publishes a DNS record event in the format of the original Stellar.
     ///
-    /// - Parameter records: in their stored form; nil: they were deleted.
+    /// - Parameter records: The records in their stored form, or nil if they were deleted.
     func announce(records: [UInt8]?, of name: String, type: Int) {
         let subject = "stellar.services.nameserver.v1"
         guard let records else {
@@ -127,7 +132,7 @@ extension MessageBus {
 
     private func announce(_ subject: String, _ type: String, _ members: [(String, JSONNode.Value)]) {
         let object = JSONNode(.object(members.map { .init($0.0, JSONNode($0.1)) }))
-        // Subscribers may miss one.
+        // Delivery is best effort.
         try? publish(
             .with { message in
                 (message.subject, message.data.typeURL) = (subject, "\(subject)/\(type)")

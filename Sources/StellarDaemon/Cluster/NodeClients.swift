@@ -5,13 +5,13 @@ import StellarRPC
 import StellarState
 import StellarSystem
 
-/// Connections to the APIs of other nodes: the first call opens one, later calls share it, and it is closed after some time
-/// without a call.
+/// A pool of connections to the APIs of other nodes. A connection is opened on first use and closed when it is idle.
 actor NodeClients {
-    /// A person who looks at a cluster looks again; a connection costs each side some tens of kilobytes.
+    /// Users tend to run several commands in a row, and a connection costs each side only tens of kilobytes.
     static let idleLimit = Duration.seconds(60)
 
-    /// A host that lost its power closes no connection, and some calls have no limit: a copy of a volume, a log that is followed.
+    /// A host that loses power never closes its connections, and calls such as volume copies and followed logs have no
+    /// timeout.
     private static let keepalive = RPCKeepalive(interval: .seconds(10), timeout: .seconds(10))
 
     private struct Entry {
@@ -19,26 +19,26 @@ actor NodeClients {
         var lastUse: ContinuousClock.Instant
     }
 
-    /// A connection of one node is not another's, even if that has its address later.
+    /// The pool key. It includes the name, so that a connection is not reused for another node with the same address.
     private struct Place: Hashable {
         var address: String
         var node: String
     }
 
     private var entries: [Place: Entry] = [:]
-    /// Nodes that did not respond in time, and when that was.
+    /// The time of each node's last timeout.
     private var silences: [Place: ContinuousClock.Instant] = [:]
     private var janitor: Task<Void, Never>?
     private let tls: RPCTLSConfiguration.Client?
-    /// Whether people removed a node: it gets no call, and so no key.
+    /// Whether an operator removed a node. A removed node is never called, so it never receives keys.
     private let isRemoved: @Sendable (String) -> Bool
     private let isRevoked: TLSEngine.Revocation?
-    /// Made for the first connection.
+    /// Created for the first connection.
     private var tlsSource: TLSContextSource?
     private let clock: HostClock
     private let logger: Logger
 
-    /// - Parameter tls: how to connect to other nodes; nil is plaintext. The name of the node is added to its URI.
+    /// - Parameter tls: The TLS settings, or nil for plaintext. The node's name is appended to the server URI.
     init(
         tls: RPCTLSConfiguration.Client?,
         isRemoved: @escaping @Sendable (String) -> Bool,
@@ -53,20 +53,23 @@ actor NodeClients {
         self.logger = logger
     }
 
-    /// The API of a node.
+    /// Returns a client for a node's API.
     ///
     /// - Parameters:
-    ///   - address: `host:port`. It comes from the network, so no other form of an address is taken.
-    ///   - node: its name, for which it must have a certificate in a secured cluster.
-    ///   - limit: for each call; nil is none.
+    ///   - address: `host:port`. Other address forms are rejected, because the value comes from the network.
+    ///   - node: The node's name, which its certificate must match in a secured cluster.
+    ///   - limit: The timeout for each call, or nil for none.
     func client(_ address: String, of node: String, limit: Duration?) throws -> StellarClient {
         guard let endpoint = HostPort(address) else {
-            throw ClusterError(.unavailable, "it announces the address \"\(address)\", which is not host:port")
+            throw ClusterError(
+                .unavailable,
+                "the node advertises the invalid address \"\(address)\": expected host:port"
+            )
         }
         let place = Place(address: address, node: node)
         guard !isRemoved(node) else {
             drop(place)
-            throw ClusterError(.unavailable, "it was removed from the cluster")
+            throw ClusterError(.unavailable, "the node was removed from the cluster")
         }
         if let tls, tlsSource == nil {
             tlsSource = try TLSContextSource(client: tls, isRevoked: isRevoked, logger: logger)
@@ -86,7 +89,7 @@ actor NodeClients {
         return StellarClient(entry.client, options: RPCCallOptions(timeout: limit))
     }
 
-    /// The API of a node, at the address that it announces.
+    /// Returns a client for a node's API at its advertised address.
     func client(_ node: NodeView, limit: Duration?) throws -> StellarClient {
         try client(node.address, of: node.id, limit: limit)
     }
@@ -99,7 +102,7 @@ actor NodeClients {
         return configuration
     }
 
-    /// A node did not respond in time: the connection may be to a host that no longer runs, so the next call opens another.
+    /// Records a timeout and closes the connection, whose host may be gone. The next call reconnects.
     func drop(_ node: NodeView) {
         let place = Place(address: node.address, node: node.id)
         silences = silences.filter { clock.now - $0.value < Self.silenceMemory }
@@ -107,10 +110,10 @@ actor NodeClients {
         drop(place)
     }
 
-    /// For how long a node that did not respond gets less time.
+    /// How long a timeout is remembered. During this time, the node gets shorter timeouts.
     private static let silenceMemory = Duration.seconds(10)
 
-    /// Whether the node did not respond a moment ago.
+    /// Whether a call to the node timed out recently.
     func wasSilent(_ node: NodeView) -> Bool {
         silences[Place(address: node.address, node: node.id)].map { clock.now - $0 < Self.silenceMemory } ?? false
     }
@@ -138,13 +141,13 @@ actor NodeClients {
 }
 
 extension NodeClients {
-    /// A node responds from memory in milliseconds, a round trip around the world takes a third of a second, and a person
-    /// waits at a prompt.
+    /// The default timeout. Nodes respond from memory in milliseconds, a round trip around the world takes a third of a
+    /// second, and a user is waiting at the prompt.
     static let responseLimit = Duration.seconds(3)
 
-    /// Calls nodes at the same time, each for no longer than the limit.
+    /// Calls several nodes concurrently, with a timeout for each call.
     ///
-    /// - Returns: What each returned, in the order of the nodes.
+    /// - Returns: One result per node, in the same order.
     nonisolated func call<Response: Sendable>(
         _ nodes: [NodeView],
         limit: Duration,
@@ -159,7 +162,7 @@ extension NodeClients {
         return nodes.enumerated().compactMap { index, node in results[index].map { (node, $0) } }
     }
 
-    /// The ids of the nodes that respond to a small request within the limit. An error of theirs is a response, too.
+    /// Returns the ids of the nodes that answer a small request in time. An error from the node counts as an answer.
     nonisolated func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String> {
         let found = await call(nodes, limit: limit) { try await $0.peerApps.newest(PeerAppNewestRequest()) }
         let silent: [RPCCode] = [.deadlineExceeded, .unavailable]

@@ -6,13 +6,13 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// Leases of the other nodes, over their APIs.
+/// Requests leases from the other nodes through their APIs.
 struct NodeLeases: LeasePort {
-    /// A node responds from memory. One that does not respond holds up the renewal of all leases.
+    /// The timeout is short because nodes respond from memory, and one slow node delays the renewal of all leases.
     private static let limit = Duration.seconds(1)
 
     var cluster: ClusterOperations
-    /// Connections for these calls alone: those of other calls are closed when a call is late.
+    /// Dedicated connections, because a timeout in any other call closes the shared connection.
     var clients: NodeClients
 
     func claim(_ claims: [LeaseClaim], sent: MonotonicTime) async -> [String: [ContainerID: String]] {
@@ -40,14 +40,14 @@ extension PeerNodeLeaseRequest {
         }
     }
 
-    /// - Throws: ``ClusterError``, InvalidArgument.
+    /// - Throws: ``ClusterError``, `invalidArgument` for an invalid node name or replica id.
     func decoded() throws -> [LeaseClaim] {
         guard !node.isEmpty, !node.contains(where: \.isNewline) else {
-            throw ClusterError(.invalidArgument, "node: \"\(node.prefix(80))\" is no name of a node")
+            throw ClusterError(.invalidArgument, "invalid node name \"\(node.prefix(80))\"")
         }
         return try claims.map { claim in
             guard let slot = ContainerID(claim.slot) else {
-                throw ClusterError(.invalidArgument, "slot: \"\(claim.slot.prefix(80))\" is no id of a replica")
+                throw ClusterError(.invalidArgument, "invalid replica id \"\(claim.slot.prefix(80))\"")
             }
             return LeaseClaim(slot: slot, term: max(claim.term.duration, .zero), isHeld: claim.held)
         }

@@ -1,10 +1,10 @@
 import StellarRPC
 import StellarState
 
-/// One node's share of something that all nodes do.
+/// One node's result of a cluster-wide operation.
 struct NodeResult<Value: Sendable>: Sendable {
     var node: NodeView
-    /// The status is that of a call, for this node too; nil: the node cannot be called.
+    /// The result, or nil if the node could not be called. Local errors are converted to `RPCError` too.
     var result: Result<Value, RPCError>?
 
     var value: Value? { try? result?.get() }
@@ -13,20 +13,20 @@ struct NodeResult<Value: Sendable>: Sendable {
         if case .failure(let error) = result { error } else { nil }
     }
 
-    /// The node, unreachable if it failed to do what any node can.
+    /// The node, marked as unreachable if the call failed.
     var observed: NodeView { failure.map { node.unanswered($0.message) } ?? node }
 }
 
-/// What came of a node's share.
+/// The outcome of a cluster-wide change on one node.
 struct NodeOutcome: Sendable, Hashable {
     enum State: Sendable, Hashable {
         case done
-        /// With the reason.
+        /// The call failed, with this reason.
         case failed(String)
-        /// The node was not called: it is dead, or announces no API.
+        /// The node was not called because it is down (`dead`) or advertises no API address (`withoutAPI`).
         case dead
         case withoutAPI
-        /// The node held what was to be changed, and is no longer reachable.
+        /// The node held the data to be changed, but is no longer reachable.
         case lost
     }
 
@@ -35,7 +35,7 @@ struct NodeOutcome: Sendable, Hashable {
 }
 
 extension NodeResult {
-    /// nil for a node that left: it is no longer one of all nodes.
+    /// nil for a node that has left the cluster.
     fileprivate var outcome: NodeOutcome? {
         let state: NodeOutcome.State? =
             switch result {
@@ -49,14 +49,14 @@ extension NodeResult {
 }
 
 extension Array {
-    /// Those of the called nodes first. The others lack what these now have, if they come back.
+    /// Returns the outcomes, with the called nodes first. The other nodes have missed the change.
     func outcomes<Value>() -> [NodeOutcome] where Element == NodeResult<Value> {
         (filter { $0.result != nil } + filter { $0.result == nil }).compactMap(\.outcome)
     }
 }
 
 extension Array {
-    /// The first node that did not do its share, with the reason; nil if all did.
+    /// Describes the first node that has no result, or returns nil if all nodes succeeded.
     func firstFailure<Value>() -> String? where Element == NodeResult<Value> {
         first { $0.node.belongs && $0.value == nil }.map { share in
             "\(share.node.id): \(share.failure?.message ?? share.node.standing)"

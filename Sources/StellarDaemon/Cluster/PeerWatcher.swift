@@ -5,19 +5,20 @@ import StellarRPC
 import StellarState
 import StellarSystem
 
-/// Notices at once when the daemon of another node is gone: a connection to it breaks.
+/// Detects a crashed peer daemon immediately, by watching for a broken connection.
 ///
-/// Each node keeps a call open to the next two nodes in the order of names, so each node has two others that notice its end. A broken
-/// connection is no proof: gossip then probes the node before it is its turn. A daemon that stops in order ends the call itself.
+/// Each node keeps a call open to the next two nodes in name order, so every node has two watchers. A broken connection
+/// is only a hint, which makes gossip probe the node early. A daemon that shuts down cleanly ends the call without an
+/// error.
 struct PeerWatcher: Sendable {
-    /// One of the two may go at the same time.
+    /// Two watchers, in case one fails together with the watched node.
     static let count = 2
     /// Gossip has no event for suspect nodes, so the choice of nodes is also reviewed this often.
     private static let period = Duration.seconds(5)
     private static let reconnectDelay = Duration.seconds(1)
 
     var gossip: any GossipPort
-    /// Connections for these calls alone.
+    /// Dedicated connections for these calls.
     var clients: NodeClients
     var clock = HostClock.system
 
@@ -43,7 +44,7 @@ struct PeerWatcher: Sendable {
         await running
     }
 
-    /// The nodes to watch, each with the address of its API.
+    /// Returns the API addresses of the nodes to watch, keyed by name.
     static func peerWatcher(_ members: [ClusterMember]) -> [String: String] {
         guard let own = members.first(where: \.isSelf)?.name else { return [:] }
         let others = members.filter { !$0.isSelf && $0.state == .alive }.sorted { $0.name < $1.name }
@@ -55,15 +56,17 @@ struct PeerWatcher: Sendable {
         return found
     }
 
-    /// Keeps a call open until it breaks, or the node is to be watched no longer.
+    /// Keeps a call open until it breaks or the node no longer needs watching.
     private func watch(_ name: String, at address: String, while isWanted: @escaping @Sendable () -> Bool) async {
         let isBroken = await withTaskGroup(of: Bool.self) { group in
             group.addTask {
-                // The first response comes at once. An API that cannot be reached, as behind a firewall, says nothing about the node.
+                // The first response arrives immediately. If it never does, a firewall may block the API, which says
+                // nothing about the node's health.
                 var isOpen = false
                 do {
                     let client = try await clients.client(address, of: name, limit: nil)
-                    // Any API has this service (grpc/health/v1/health.proto). An empty request is about all of the server.
+                    // Every API has this service (grpc/health/v1/health.proto). An empty request watches the whole
+                    // server.
                     try await client.rpc.withCall(RPCMethod("grpc.health.v1.Health", "Watch")) { call in
                         try await call.send(ByteBuffer())
                         call.finishSending()
@@ -75,7 +78,7 @@ struct PeerWatcher: Sendable {
                 }
             }
             group.addTask {
-                // Each time the connection counts as used.
+                // Keep the pool from closing the connection as idle.
                 while isWanted(), (try? await clock.sleep(for: Self.period)) != nil {
                     _ = try? await clients.client(address, of: name, limit: nil)
                 }

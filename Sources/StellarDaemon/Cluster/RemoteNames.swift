@@ -13,7 +13,7 @@ import StellarSystem
 /// - If it responds, its replicas stay for a grace period. After that their status is too old to trust, and a replica stays
 ///   only while its service has no replica on a working node and it still accepts connections.
 struct RemoteNames: Sendable {
-    /// The same for a daemon that crashed, as long as its machine responds: what starts it again does so within seconds.
+    /// The grace period for a crashed daemon whose machine still responds. A supervisor restarts it within seconds.
     static let crashGrace = Duration.seconds(10)
     /// How often to probe the machines of nodes that are down.
     static let probePeriod = Duration.seconds(1)

@@ -7,11 +7,11 @@ import SwiftProtobuf
 
 /// ``StoreTransport`` over gRPC.
 struct StoreClients: StoreTransport {
-    /// Of a whole exchange. One that gets on is not cut off before; one that does not, much earlier.
+    /// The timeout for a whole exchange. A stalled exchange is cancelled much earlier.
     static let exchangeLimit = Duration.seconds(600)
 
     var cluster: ClusterOperations
-    /// Connections for exchanges alone: a call that gets no response in time closes the connection of other calls.
+    /// Dedicated connections, because a timeout in any other call closes the shared connection.
     var clients: NodeClients
 
     func others() async -> [StorePeer] {
@@ -26,7 +26,7 @@ struct StoreClients: StoreTransport {
         _ body: @Sendable (StoreChannel) async throws -> Outcome
     ) async throws -> Outcome {
         guard let node = await cluster.nodes().first(where: { $0.id == name }), node.isReachable else {
-            throw ClusterError(.unavailable, "\(name) is not reachable, or announces no API")
+            throw ClusterError(.unavailable, "\(name) is unreachable or advertises no API address")
         }
         let client = try await clients.client(node, limit: Self.exchangeLimit)
         let clients = clients
@@ -39,7 +39,7 @@ struct StoreClients: StoreTransport {
             let responses = call.responses
             return try await body(
                 StoreChannel(
-                    // The connection is in use, which only the next call would show otherwise.
+                    // Look up the client for every frame, so that the pool does not close the connection as idle.
                     send: { bytes in
                         _ = try await clients.client(node, limit: Self.exchangeLimit)
                         try await call.send(PeerExchangeFrame(bytes))
@@ -93,7 +93,7 @@ extension PeerExchangeFrame {
 }
 
 extension RPCResponses<PeerExchangeFrame> {
-    /// The next one; nil after the last. Iterators keep no state, so each call may have its own.
+    /// Returns the next frame, or nil at the end. Iterators are stateless, so each call can create its own.
     func nextFrame() async throws -> [UInt8]? {
         var iterator = makeAsyncIterator()
         return try await iterator.next().map { Array($0.content) }

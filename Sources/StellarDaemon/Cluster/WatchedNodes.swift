@@ -1,6 +1,6 @@
 import Synchronization
 
-/// The nodes that ``PeerWatcher`` watches now, and those that it is to watch.
+/// Tracks the nodes that ``PeerWatcher`` should watch, and the nodes that it is watching.
 final class WatchedNodes: Sendable {
     private struct State {
         var wanted: [String: String] = [:]
@@ -9,8 +9,8 @@ final class WatchedNodes: Sendable {
 
     private let state = Mutex(State())
 
-    /// - Parameter wanted: the addresses of the nodes, by name.
-    /// - Returns: those that are not watched yet.
+    /// - Parameter wanted: The addresses of the nodes to watch, keyed by name.
+    /// - Returns: The nodes that are not being watched yet.
     func watch(_ wanted: [String: String]) -> [String: String] {
         state.withLock { state in
             state.wanted = wanted

@@ -1,20 +1,17 @@
 import Glibc
 package import StellarCore
 
-/// Which of this host's addresses the others should use.
+/// Detects the IP address at which other nodes can reach this host.
 package enum AddressDetection {
-    /// One address of one interface.
+    /// An IPv4 address of a network interface.
     package struct Candidate: Sendable, Hashable {
         /// The interface's name.
         package var interface: String
-        /// Its address.
         package var address: IPv4Address
-        /// The leading bits that the neighbours share.
+        /// The prefix length of the address's subnet.
         package var prefixLength: Int
-        /// The interface is up.
         package var isUp: Bool
 
-        /// A candidate.
         package init(interface: String, address: IPv4Address, prefixLength: Int = 32, isUp: Bool = true) {
             self.interface = interface
             self.address = address
@@ -22,22 +19,24 @@ package enum AddressDetection {
             self.isUp = isUp
         }
 
-        /// The network of the link.
+        /// The subnet that the interface is connected to.
         var subnet: IPv4Subnet? { IPv4Subnet(containing: address, prefixLength: prefixLength) }
 
-        /// Whether container engines made the interface, by its name.
+        /// Whether the interface's name suggests that a container engine created it.
         var isForContainers: Bool { AddressDetection.virtualPrefixes.contains { interface.hasPrefix($0) } }
     }
 
-    /// Used when no interface has an address that others could reach.
+    /// The address to use if no interface has one that other nodes could reach.
     package static let fallback = "127.0.0.1"
 
-    /// The first address, in the kernel's order of interfaces, that others can reach: of an interface that is up, not
-    /// loopback (127/8) nor link-local (169.254/16, RFC 3927), and not of a bridge or pair that containers hang on.
+    /// Returns the first address that other nodes could reach, or ``fallback``.
+    ///
+    /// Skips interfaces that are down, container bridges and veth pairs, loopback addresses (127/8) and link-local
+    /// addresses (169.254/16, RFC 3927).
     ///
     /// - Parameters:
-    ///   - interface: Only of this interface.
-    ///   - excluding: Names of interfaces to pass over, such as the daemon's own bridge.
+    ///   - interface: If set, returns the first address of this interface, without those checks.
+    ///   - excluding: The names of interfaces to skip, such as the daemon's own bridge.
     package static func choose(
         from candidates: [Candidate],
         interface: String? = nil,
@@ -51,7 +50,7 @@ package enum AddressDetection {
         return found.map { $0.address.description } ?? fallback
     }
 
-    /// Names that container engines give to the host's side of their networks.
+    /// Prefixes of the interface names that container engines use on the host.
     fileprivate static let virtualPrefixes = [
         "docker", "br-", "cni", "veth", "virbr", "flannel", "stellar", "podman", "nerdctl", "lxcbr", "lxdbr", "incusbr",
     ]
@@ -61,7 +60,7 @@ package enum AddressDetection {
         return octets[0] != 127 && octets[0] != 0 && !(octets[0] == 169 && octets[1] == 254)
     }
 
-    /// Of the address in a `sockaddr_in`: family and port come before it (ip(7)).
+    /// The offset of the address in a `sockaddr_in`, after the family and the port (ip(7)).
     private static let addressOffset = 4
 
     /// This host's IPv4 addresses, in the kernel's order (getifaddrs(3)).
@@ -87,7 +86,7 @@ package enum AddressDetection {
         return candidates
     }
 
-    /// - Returns: nil for another family.
+    /// Returns the IPv4 address in host byte order, or nil for another address family.
     private static func rawAddress(_ address: UnsafeMutablePointer<sockaddr>?) -> UInt32? {
         // The family is the first member; its name belongs to one of several C modules, depending on the order of imports.
         guard let address, UnsafeRawPointer(address).load(as: sa_family_t.self) == sa_family_t(AF_INET) else {
@@ -97,7 +96,7 @@ package enum AddressDetection {
         return UInt32(bigEndian: raw)
     }
 
-    /// The host name (gethostname(2)), or `localhost` where there is none.
+    /// Returns the host name (gethostname(2)), or `localhost` if it is not set.
     package static func hostName() -> String {
         var buffer = [CChar](repeating: 0, count: 256)
         guard gethostname(&buffer, buffer.count - 1) == 0 else { return "localhost" }

@@ -1,9 +1,8 @@
-/// What is wrong with the configuration: every problem, each naming its member or flag and the fix.
+/// All problems found in a configuration.
 package struct ConfigurationError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// One line each.
+    /// One line per problem, which names the key or flag and says how to fix it.
     package var problems: [String]
 
-    /// An error of these problems.
     package init(_ problems: [String]) {
         self.problems = problems
     }

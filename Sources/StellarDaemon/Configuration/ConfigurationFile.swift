@@ -1,17 +1,17 @@
 import StellarCore
 
-/// The daemon's configuration file: JSON, every member optional, names in any case.
+/// Reads and writes the daemon's JSON configuration file. Keys are optional and case-insensitive.
 package enum ConfigurationFile {
-    /// Configurations are a page long; a larger file is something else.
+    /// The size limit of the file. Real files are about a page long.
     package static let maximumBytes = 1 << 20
 
-    /// Sets what the file says in a configuration.
+    /// Applies the file's settings to a configuration.
     ///
     /// - Parameters:
     ///   - bytes: The file's content.
     ///   - name: The file's name, for errors.
-    ///   - configuration: What the file does not mention stays as it is here.
-    /// - Throws: Every problem at once: `PATH: Peers[1]: expected a string, found a number (3)`.
+    ///   - configuration: The configuration to change. Settings that the file omits keep their values.
+    /// - Throws: All problems at once, each like `PATH: Peers[1]: expected a string, found a number (3)`.
     package static func apply(
         _ bytes: [UInt8],
         name: String,
@@ -33,14 +33,14 @@ package enum ConfigurationFile {
         for member in members {
             guard let known = ConfigurationMember.all.first(where: { $0.name.lowercased() == member.name.lowercased() })
             else {
-                problems.append("\(name): \(member.name): unknown member\(suggestion(member.name))")
+                problems.append("\(name): \(member.name): unknown key\(suggestion(member.name))")
                 continue
             }
             guard seen.insert(known.name).inserted else {
                 problems.append("\(name): \(known.name): given twice")
                 continue
             }
-            // Go, which the original is written in, writes an absent list or map as null.
+            // The original Stellar is written in Go, which encodes a missing list or map as null.
             if case .null = member.node.value { continue }
             do {
                 try known.apply(member.node, to: &configuration)
@@ -51,7 +51,7 @@ package enum ConfigurationFile {
         guard problems.isEmpty else { throw ConfigurationError(problems) }
     }
 
-    /// The file that says what a configuration says: indented by four spaces, members in the order of the original.
+    /// Formats a configuration as a file, with the indentation and key order of the original Stellar.
     package static func text(_ configuration: DaemonConfiguration) -> String {
         let members = ConfigurationMember.all.map { JSONNode.Member($0.name, $0.node(of: configuration)) }
         return JSONNode(.object(members)).text(indented: true)
@@ -66,7 +66,7 @@ package enum ConfigurationFile {
     }
 }
 
-/// Why one member was not taken.
+/// The reason why a key's value is invalid.
 private struct MemberProblem: Error {
     var problem: String
 }

@@ -1,10 +1,10 @@
 import StellarCore
 
-/// One member of the configuration file: its name and how it is read from and written into a ``DaemonConfiguration``.
+/// A key of the configuration file, and the property of ``DaemonConfiguration`` that it sets.
 struct ConfigurationMember: Sendable {
     typealias Path<Value> = any WritableKeyPath<DaemonConfiguration, Value> & Sendable
 
-    /// What a member's value may be, and where it goes.
+    /// The type of a key's value, and the property that stores it.
     enum Value: Sendable {
         case string(Path<String>)
         case bool(Path<Bool>)
@@ -16,9 +16,9 @@ struct ConfigurationMember: Sendable {
         case number(Path<Int>, ClosedRange<Int>)
     }
 
-    /// One of a few words.
+    /// A setting whose value is a case of an enum.
     struct Choice: Sendable {
-        /// `unknown \(kind) "wifi"; use local, lan or wan`
+        /// The setting's name in errors, such as `connection type`.
         private var kind: String
         private var words: [String]
         var get: @Sendable (DaemonConfiguration) -> String
@@ -34,7 +34,7 @@ struct ConfigurationMember: Sendable {
             }
         }
 
-        /// - Returns: what is wrong with the word; nil if nothing is.
+        /// Sets the value. Returns an error message if `text` is not a valid choice.
         func apply(_ text: String, to configuration: inout DaemonConfiguration) -> String? {
             guard !set(&configuration, text) else { return nil }
             return "unknown \(kind) \"\(text)\"; use \(words.dropLast().joined(separator: ", ")) or \(words.last ?? "")"
@@ -56,7 +56,7 @@ struct ConfigurationMember: Sendable {
         self.value = value
     }
 
-    /// Every member, in the order `stellar config` prints them: those of the original in its order, then ours.
+    /// All keys, in the order in which `stellar config` prints them.
     static let all: [ConfigurationMember] = [
         ConfigurationMember("NodeID", .string(\.nodeID)),
         ConfigurationMember("NodeLabels", .map(\.nodeLabels)),

@@ -4,39 +4,39 @@ import StellarState
 import StellarStore
 
 extension DaemonConfiguration {
-    /// What is worth a warning in the log when gossip begins: what is allowed, and yet likely not meant.
+    /// Returns warnings about gossip settings that are valid but probably unintended.
     func gossipWarnings(isEncrypted: Bool) -> [String] {
         var warnings: [String] = []
         let isOpen = !(HostPort(clusterAddress)?.isLoopback ?? true)
         if isOpen, !isEncrypted {
             warnings.append(
                 "gossip is not encrypted: anyone who can reach \(clusterAddress) can join and mark nodes as failed"
-                    + (StoreTrust(self, isEncrypted: false) == .gossip ? " and write what should run" : "")
-                    + "; give all nodes a --gossip-key"
+                    + (StoreTrust(self, isEncrypted: false) == .gossip ? " and deploy apps" : "")
+                    + "; set the same --gossip-key on all nodes"
             )
         }
         if isOpen, HostPort(announcedAddress)?.isLoopback ?? false {
             warnings.append(
-                "the API listens on \(grpcAddress) alone: other nodes cannot call this one"
+                "the API listens only on \(grpcAddress), so other nodes cannot call this one"
                     + (StoreTrust(self, isEncrypted: isEncrypted) == .nobody
-                        ? "; as gossip is open, this node accepts no writes of other nodes and sends none" : "")
+                        ? "; because gossip is not encrypted, this node does not sync its store with them" : "")
                     + "; set --agent-addr"
             )
         }
         return warnings
     }
 
-    /// What to say of a node whose cluster is open; nil where only clients with certificates reach the API.
+    /// The warning for an open cluster, or nil if the API requires client certificates.
     var openWarning: String? {
         guard HostPort(grpcAddress) != nil, tlsServerClientCA.isEmpty else { return nil }
         let advice = tlsServerCertificate.isEmpty ? "run: sctl cluster secure" : "set --tls-client-ca"
-        return "everyone who reaches \(grpcAddress) is root on this node; \(advice)"
+        return "anyone who can reach \(grpcAddress) has root access to this node; \(advice)"
     }
 
-    /// How other nodes' APIs are spoken to; nil is plaintext.
+    /// Returns the TLS settings for calls to other nodes, or nil for plain text.
     ///
-    /// Where nothing is said of it, they are taken to be as this one is: behind TLS where this one is, with certificates of
-    /// the same authorities, to which this node shows its own.
+    /// Without explicit client settings, other nodes are assumed to be configured like this one: they use TLS if it
+    /// does, have certificates from the same CA, and accept its certificate.
     func clientTLS() throws -> RPCTLSConfiguration.Client? {
         let isSaid = !tlsClientCertificate.isEmpty || !tlsClientKey.isEmpty || tlsInsecureSkipVerify
         if !isSaid, !tlsServerCertificate.isEmpty, tlsServerClientCA.isEmpty { return RPCTLSConfiguration.Client() }
@@ -53,7 +53,7 @@ extension DaemonConfiguration {
             return try files.configuration()
         } catch {
             throw StartError(
-                "TLSClientKey belongs to TLSClientCertificate; set both, or the certificate alone",
+                "TLSClientKey needs TLSClientCertificate; set both, or only the certificate",
                 status: .badConfiguration
             )
         }

@@ -4,8 +4,10 @@ import StellarGossip
 import StellarState
 
 extension DaemonConfiguration {
-    /// Sets what the flags say. Addresses are composed as the original did: gossip listens on the bind address, the API
-    /// on the agent address or else the bind address.
+    /// Applies command-line flags.
+    ///
+    /// As in the original Stellar, gossip listens on the bind address, and the API listens on the agent address or else
+    /// the bind address.
     package mutating func apply(_ flags: ServerFlags) throws(ConfigurationError) {
         var problems: [String] = []
         set(flags.nodeName, \.nodeID)
@@ -77,17 +79,17 @@ extension DaemonConfiguration {
         guard problems.isEmpty else { throw ConfigurationError(problems) }
     }
 
-    /// - Returns: whether it is KEY=VALUE.
+    /// Sets a node label. Returns false if the text is not `KEY=VALUE`.
     private mutating func setLabel(_ label: String) -> Bool {
         guard let (key, value) = Labels.split(label) else { return false }
         nodeLabels[key] = value
         return true
     }
 
-    /// Everything that must hold before the daemon can start, each problem naming the member and the fix.
+    /// Checks the configuration before the daemon starts, and reports all problems at once.
     package func validate() throws(ConfigurationError) {
         var problems: [String] = []
-        if nodeID.isEmpty { problems.append("NodeID is empty; set it, or --node-name") }
+        if nodeID.isEmpty { problems.append("NodeID is empty; set it, or use --node-name") }
         if !gatewayAddress.isEmpty, HostPort(gatewayAddress) == nil {
             problems.append("GatewayAddress: \"\(gatewayAddress)\" is not host:port, such as 10.0.1.33:9001")
         }
@@ -131,9 +133,9 @@ extension DaemonConfiguration {
         if !proxyACMEDirectory.isEmpty, !proxyACMEDirectory.hasPrefix("https://") {
             problems.append("ProxyACMEDirectory: \"\(proxyACMEDirectory)\" is not a URL that begins with https://")
         }
-        if cniTimeout <= .zero { problems.append("CNITimeout: a CNI plugin needs some time, such as 20s") }
+        if cniTimeout <= .zero { problems.append("CNITimeout: must be a positive duration, such as 20s") }
         if tlsServerCertificate.isEmpty != tlsServerKey.isEmpty {
-            problems.append("TLSServerCertificate and TLSServerKey belong together; set both or none")
+            problems.append("TLSServerCertificate and TLSServerKey must be used together; set both or neither")
         }
         if !tlsServerClientCA.isEmpty, tlsServerCertificate.isEmpty {
             problems.append("TLSServerClientCA needs TLSServerCertificate and TLSServerKey; set all three, or none")
@@ -143,7 +145,7 @@ extension DaemonConfiguration {
         }
         if socketPath.utf8.count > Self.maximumSocketPathBytes {
             problems.append(
-                "StateDir: \"\(stateDirectory)\" is too long: the path of the socket in it has \(socketPath.utf8.count) "
+                "StateDir: \"\(stateDirectory)\" is too long: the socket's path has \(socketPath.utf8.count) "
                     + "bytes, and the limit is \(Self.maximumSocketPathBytes)"
             )
         }
@@ -161,7 +163,7 @@ extension DaemonConfiguration {
                 continue
             }
             if !address.isNumeric {
-                problems.append("\(name): \"\(address.host)\" is not an IP address; set one, or \(flag)")
+                problems.append("\(name): \"\(address.host)\" is not an IP address; fix it, or use \(flag)")
             }
         }
         if let advertised = HostPort(advertiseAddress), advertised.isEveryAddress {
@@ -180,7 +182,7 @@ extension DaemonConfiguration {
         return problems
     }
 
-    /// A label of memberlist has its length in one byte.
+    /// memberlist stores the length of a label in one byte.
     private static let maximumClusterNameBytes = 255
 
     /// sockaddr_un has room for 108 bytes with the terminating zero (unix(7)).
@@ -192,7 +194,7 @@ extension DaemonConfiguration {
 
     private static func replace(_ address: inout String, host: String?, port: Int?) {
         guard host != nil || port != nil else { return }
-        // validate() reports an address that cannot be parsed; here it stays as it is.
+        // Leave an invalid address unchanged; validate() reports it.
         let old = HostPort(address)
         guard let newHost = host ?? old?.host, let newPort = port ?? old?.port else { return }
         address = HostPort(host: newHost, port: newPort).description

@@ -1,56 +1,85 @@
 import StellarState
 
-/// The daemon's settings, with the defaults of the original.
+/// The daemon's settings.
 ///
-/// The names of the file (`NodeID`, `GRPCAddress`, …) are in ``ConfigurationMember``.
+/// ``ConfigurationMember`` maps the keys of the configuration file to these properties. `make reference` copies their
+/// comments to `Docs/Reference/Configuration.md`, so write them for operators. A `Default` item is needed only if the
+/// value that `stellar config` prints is misleading or depends on the host.
 package struct DaemonConfiguration: Sendable, Hashable {
-    /// The name of this node in the cluster; the host name unless set.
+    /// The node's name in the cluster. Do not change it: the node's subnet and containers are recorded under it.
+    /// - Flag: `--node-name`
+    /// - Default: the host name
     package var nodeID: String
-    /// What placement preferences select nodes by.
+    /// Labels that a service's `placement_preference` can select the node by.
+    /// - Flag: `--label`
     package var nodeLabels: [String: String] = [:]
-    /// `host:port` of the API.
+    /// The `HOST:PORT` that the gRPC API listens on. Without `--agent-addr`, `--bind-addr` sets the host.
+    /// - Flag: `--agent-addr`, `--agent-port`
+    /// - Default: the detected address, port 9000
     package var grpcAddress: String
-    /// PEM files; TLS is on when certificate and key are both set.
+    /// A PEM file with your own certificate for the API, followed by its intermediate certificates.
+    /// - Flag: `--tls-cert`
     package var tlsServerCertificate = ""
-    /// The private key of ``tlsServerCertificate``.
+    /// A PEM file with the unencrypted private key of `TLSServerCertificate`. It must not be world-readable.
+    /// - Flag: `--tls-key`
     package var tlsServerKey = ""
-    /// A PEM file of authorities; with it, only clients with a certificate of one of them are served on ``grpcAddress``.
-    /// The original has no such member: it asks for client certificates and verifies none.
+    /// A PEM file of CA certificates. If set, the API refuses clients without a certificate from one of these CAs.
+    /// - Flag: `--tls-client-ca`
     package var tlsServerClientCA = ""
-    /// For calls to other nodes: a client certificate, or, without a key, the CA to verify them with.
+    /// A PEM file for calls to other nodes. With `TLSClientKey`, it is this node's client certificate. Without a key,
+    /// it contains the CAs that verify the other nodes.
     package var tlsClientCertificate = ""
-    /// The private key of ``tlsClientCertificate``.
+    /// A PEM file with the private key of `TLSClientCertificate`.
     package var tlsClientKey = ""
-    /// Other nodes' certificates are not verified.
+    /// Whether to accept any certificate in calls to other nodes.
     package var tlsInsecureSkipVerify = false
-    /// containerd's unix socket.
+    /// The path of containerd's Unix socket.
+    /// - Flag: `--containerd-addr`
     package var containerdAddress = "/run/containerd/containerd.sock"
-    /// The containerd namespace of everything this daemon makes.
+    /// The containerd namespace. The daemon manages every container in it that has Stellar's labels. The environment
+    /// variable `CONTAINERD_NAMESPACE` changes the default.
+    /// - Flag: `--namespace`
     package var namespace = "default"
-    /// What must survive a reboot.
+    /// The directory for data that must survive a reboot.
+    /// - Flag: `--data-dir`
     package var dataDirectory = "/var/lib/stellar"
-    /// What must not.
+    /// The directory for runtime files, such as the API's socket. Its contents must not survive a reboot.
+    /// - Flag: `--state-dir`
     package var stateDirectory = "/run/stellar"
-    /// The bridge that containers hang on; at most 15 bytes.
+    /// The name of the network bridge that the daemon creates for containers, at most 15 bytes.
+    /// - Flag: `--bridge`
     package var bridge = "stellar0"
-    /// `host:port` of the resolver that other names are asked from; empty means the host's own, then `1.1.1.1:53`.
+    /// The DNS servers for names outside the cluster, as a comma-separated list of `HOST[:PORT]`.
+    /// - Flag: `--upstream-dns-addr`
+    /// - Default: the host's DNS servers, or `1.1.1.1:53` if it has none
     package var upstreamDNSAddress = ""
-    /// The proxy's ports.
+    /// The proxy's HTTP port. It is open only while an app has an `http` endpoint.
+    /// - Flag: `--proxy-http-port`
     package var proxyHTTPPort = 80
-    /// The proxy's port for TLS.
+    /// The proxy's HTTPS port.
+    /// - Flag: `--proxy-https-port`
     package var proxyHTTPSPort = 443
     /// The CIDR ranges, IPv4 or IPv6, of CDNs and load balancers whose forwarding headers the proxy trusts.
+    /// - Flag: `--proxy-trusted-range`
     package var proxyTrustedRanges: [String] = []
-    /// The address that certificates are ordered with.
+    /// The email address of the ACME account that orders HTTPS certificates.
+    /// - Flag: `--proxy-tls-email`
     package var proxyTLSEmail = ""
-    /// The URL of the directory of the authority that certificates are ordered from (RFC 8555, section 7.1.1); empty for
-    /// Let's Encrypt.
+    /// The `https://` URL of the ACME directory to order certificates from (RFC 8555, section 7.1.1).
+    /// - Flag: `--proxy-acme-directory`
+    /// - Default: Let's Encrypt
     package var proxyACMEDirectory = ""
-    /// PEM file: the certificates that the authority's own is verified with; empty for the host's.
+    /// A PEM file of root certificates that verify the ACME server.
+    /// - Flag: `--proxy-acme-roots`
+    /// - Default: the host's root certificates
     package var proxyACMERoots = ""
-    /// For an authority that knows its customers: `KEYID:KEY`, or the path of a file with it (RFC 8555, section 7.3.4).
+    /// The external account binding, if the ACME server requires one (RFC 8555, section 7.3.4): `KEYID:KEY`, or the
+    /// path of a file that contains it.
+    /// - Flag: `--proxy-acme-account`
     package var proxyACMEAccount = ""
-    /// `host:port` of the HTTP gateway; empty turns it off. The default is port 9001 of the API's address.
+    /// The `HOST:PORT` that the HTTP API listens on. An empty string turns the listener off; `sctl dashboard` and a
+    /// published dashboard still work.
+    /// - Default: the host of `GRPCAddress`, port 9001
     package var gatewayAddress: String {
         get { customGatewayAddress ?? defaultGatewayAddress }
         set { customGatewayAddress = newValue == defaultGatewayAddress ? nil : newValue }
@@ -59,121 +88,170 @@ package struct DaemonConfiguration: Sendable, Hashable {
     private var defaultGatewayAddress: String {
         HostPort(host: HostPort(grpcAddress)?.host ?? "127.0.0.1", port: 9001).description
     }
-    /// `host:port` of the event bus for its clients.
+    /// Ignored. Accepted so that configuration files of the original Stellar still load.
+    /// - Default: none
     package var eventsAddress: String
-    /// `host:port` of the event bus for other nodes.
+    /// Ignored, like `EventsAddress`.
+    /// - Default: none
     package var eventsClusterAddress: String
-    /// `host:port` of the event bus's monitoring; empty is off.
+    /// Ignored, like `EventsAddress`.
+    /// - Default: none
     package var eventsHTTPAddress: String
-    /// Where CNI plugins are looked for, first match wins; empty means the usual places.
+    /// The directories to search for CNI plugins, in order.
+    /// - Flag: `--cni-bin-path`
+    /// - Default: `/opt/containerd/bin`, `/opt/cni/bin`, `/usr/lib/cni`
     package var cniBinPaths: [String] = []
-    /// Paths of runtimes that apps may name. Others are named without a path, so that containerd finds them: a path can be
-    /// any program of the host.
+    /// The paths that apps may use as their `runtime`. Other paths are refused, because a path could run any binary on
+    /// the host. Runtimes that are given by name need no permission.
+    /// - Flag: `--allowed-runtime`
     package var allowedRuntimes: [String] = []
-    /// Directories of this host that apps of the role `deploy` may mount.
+    /// The host directories that the `deploy` role may bind-mount. Their subdirectories are not included. Do not list
+    /// one directory inside another: an app could replace the inner one with a symbolic link.
+    /// - Flag: `--allowed-mount`
     package var allowedMounts: [String] = []
-    /// Containers may use the API and the gossip of nodes: with either they can run anything on any node.
+    /// Whether containers may reach the API and gossip ports of nodes. This can let them run anything on any node.
+    /// - Flag: `--container-access`
     package var containerAccess = false
-    /// Whether containers may reach the cloud's metadata service (169.254.0.0/16).
+    /// Whether containers may reach link-local addresses (169.254.0.0/16). These include the cloud's metadata service
+    /// and the credentials that it serves.
+    /// - Flag: `--metadata-access`
     package var metadataAccess = false
-    /// Users of this group of the host may do what root may; empty for none.
+    /// A group on the host whose members get the `admin` role and can use `sctl` without `sudo`. As with Docker's
+    /// group, they can become root.
+    /// - Flag: `--admin-group`
     package var adminGroup = ""
-    /// Another domain in which the names of containers are found, beside `stellar`; empty for none.
+    /// An additional DNS domain for services, besides `stellar`. With `apps.example.com`, the name
+    /// `shop.redis.apps.example.com` also resolves. Use the same value on all nodes.
+    /// - Flag: `--domain`
     package var domain = ""
-    /// The nameserver may have records in domains of others, such as `db.example.com`: containers then get them instead of the
-    /// real ones.
+    /// Whether `sctl nameserver create` accepts names in external domains, such as `db.example.com`. Containers then
+    /// get those records instead of the public ones.
+    /// - Flag: `--foreign-records`
     package var foreignRecords = false
-    /// How long one run of a CNI plugin may take.
+    /// The timeout for one run of a CNI plugin.
+    /// - Flag: `--cni-timeout`
     package var cniTimeout = Duration.seconds(20)
-    /// Networks (CIDR) whose questions the nameserver answers, beside those of this node's containers and of the host.
+    /// The IPv4 CIDR ranges that may query the nameserver, in addition to the host and its containers.
+    /// - Flag: `--dns-client`
     package var nameserverClients: [String] = []
-    /// Where mirrors and certificates of registries are configured, in containerd's `certs.d` layout; a flag only, as the
-    /// file of the original has no member for it. Empty means containerd's own place.
+    /// The directories that configure registry mirrors and certificates, in containerd's `certs.d` layout.
+    /// - Flag: `--registry-hosts-dir`
+    /// - Default: `/etc/containerd/certs.d`
     package var registryHostsDirectories: [String] = []
-    /// The gossip profile.
+    /// The gossip timing profile: `local`, `lan` or `wan`, from the shortest timeouts to the longest. Use the same
+    /// value on all nodes.
+    /// - Flag: `--connection-type`
     package var connectionType = ConnectionType.local
-    /// `host:port` gossip listens on.
+    /// The `IP:PORT` that gossip listens on, with TCP and UDP.
+    /// - Flag: `--bind-addr`, `--bind-port`
+    /// - Default: the detected address, port 7946
     package var clusterAddress: String
-    /// `host:port` other nodes reach this one's gossip on.
+    /// The `IP:PORT` at which other nodes reach this node's gossip. Behind NAT, use the external address and port.
+    /// `--bind-addr` and `--bind-port` also set it, but `ClusterAddress` in the file does not.
+    /// - Flag: `--advertise-addr`, `--advertise-port`
+    /// - Default: the detected address, port 7946
     package var advertiseAddress: String
-    /// Log everything.
+    /// Whether to log debug messages. Overrides `LogLevel`.
+    /// - Flag: `--debug`
     package var debug = false
-    /// The lowest level that is logged. ``debug`` overrides it.
+    /// The lowest level to log: `debug`, `info`, `notice`, `warning` or `error`.
+    /// - Flag: `--log-level`
     package var logLevel = LogLevel.info
-    /// How messages are written.
+    /// The log format: `text`, or `json` for one object per line with `time`, `level`, `part`, `message` and the
+    /// message's metadata.
+    /// - Flag: `--log-format`
     package var logFormat = LogFormat.text
-    /// `host[:port]` of nodes to join; names are resolved again at each try.
+    /// The nodes to join, as `HOST[:PORT]`. The daemon retries indefinitely, and resolves host names on each attempt.
+    /// One or two nodes that are usually up are enough.
+    /// - Flag: `--peer`
     package var peers: [String] = []
-    /// Only nodes with the same cluster name accept each other's gossip: memberlist's label, at most 255 bytes.
+    /// A name of at most 255 bytes. Nodes ignore gossip from nodes that have a different cluster name.
+    /// - Flag: `--cluster-name`
     package var clusterName = ""
-    /// The first key of gossip, in base64 or hexadecimal, or the path of a file with it; empty is no encryption. A keyring
-    /// that is there already (``keyringPath``) counts more.
+    /// The initial gossip encryption key: 16, 24 or 32 bytes in base64 or hexadecimal, or the path of a file that
+    /// contains it. An existing `gossip-keys.json` in `DataDir` takes precedence.
+    /// - Flag: `--gossip-key`
     package var gossipKey = ""
-    /// Who may use the cluster. It counts when the node starts for the first time.
+    /// With `cluster`, the API requires a certificate from the cluster's CA. With `none`, which `--insecure` sets,
+    /// anyone who can reach the API can use it. Applies when the node first starts. Use the same value on all nodes.
+    /// - Flag: `--insecure`
     package var security = Security.cluster
-    /// How this node admits hosts to the cluster.
+    /// How this node admits new nodes. `window` admits hosts on directly connected networks automatically while the
+    /// admission window is open. `approve` requires `sctl cluster admit` or a join token. `token` requires a join
+    /// token.
+    /// - Flag: `--admission`
     package var admission = Admission.window
-    /// With it, a cluster admits this host at once; or the path of a file with it.
+    /// A token that lets this host join a cluster without approval, or the path of a file that contains it. The
+    /// environment variable `STELLAR_JOIN` also sets it.
+    /// - Flag: `--join`
     package var joinToken = ""
-    /// What is cut into one subnet per node.
+    /// The IPv4 range for containers. It is divided into 1024 subnets, one per node. Use the same value on all nodes.
+    /// If you change it, the node gets a new subnet and its containers restart.
+    /// - Flag: `--subnet`
     package var subnet = "172.16.0.0/12"
-    /// How packets come from the containers of one node to those of another; the same on all nodes.
+    /// How containers on different nodes reach each other: `routes` for hosts on the same link, `vxlan` for hosts on
+    /// any network, or `wireguard`, which also encrypts the traffic. Use the same value on all nodes.
+    /// - Flag: `--overlay`
     package var overlay = OverlayKind.routes
-    /// The UDP port of ``OverlayKind/vxlan``; the one that IANA gave to VXLAN (RFC 7348).
+    /// The UDP port of the `vxlan` overlay (RFC 7348). It must be the same on all nodes, and open between them.
+    /// - Flag: `--vxlan-port`
     package var vxlanPort = 4789
-    /// The number of the cluster's network on that port. Docker begins at 4096 and others at 1: no other program is likely to
-    /// have chosen this one, "STL" in ASCII.
+    /// The VXLAN network identifier, from 1 to 16777215. Use the same value on all nodes. The default is "STL" in
+    /// ASCII, which is unlikely to conflict with other software.
+    /// - Flag: `--vxlan-id`
     package var vxlanID = 0x53544c
-    /// This node's UDP port of ``OverlayKind/wireguard``; the one that its documentation uses.
+    /// This node's UDP port for the `wireguard` overlay. It must be open between the nodes.
+    /// - Flag: `--wireguard-port`
     package var wireguardPort = 51820
-    /// How often the proxy looks at what stands behind it.
+    /// How long `sctl proxy list` waits for a replica to respond.
+    /// - Flag: `--proxy-healthcheck-interval`
     package var proxyHealthcheckInterval = Duration.seconds(5)
 
-    /// The gossip profile: how patient nodes are with each other.
+    /// The gossip timing profile.
     package enum ConnectionType: String, Sendable, CaseIterable {
         case local, lan, wan
     }
 
-    /// Who may use the cluster.
+    /// The access control of the cluster.
     package enum Security: String, Sendable, CaseIterable {
-        /// Those with a certificate of the cluster, and root on its nodes.
+        /// Only clients with a certificate from the cluster's CA, and root on its nodes, have access.
         case cluster
-        /// Everyone who reaches it.
+        /// Anyone who can reach the API has access.
         case none
     }
 
-    /// How hosts become nodes, beside tokens and the command `sctl cluster admit`.
+    /// The policy for admitting new nodes. A join token works with each of them.
     package enum Admission: String, Sendable, CaseIterable {
-        /// Without a person, while the admission window is open, if they are in a network that this node is connected to.
+        /// Admits hosts on directly connected networks automatically, while the admission window is open.
         case window
-        /// A person admits each one.
+        /// An operator admits each host with `sctl cluster admit`.
         case approve
-        /// Only with a token.
+        /// Admits only hosts that have a join token.
         case token
     }
 
-    /// How important a message is.
+    /// The severity of a log message.
     package enum LogLevel: String, Sendable, CaseIterable { case debug, info, notice, warning, error }
 
-    /// How messages are written.
+    /// The format of log messages.
     package enum LogFormat: String, Sendable, CaseIterable {
-        /// For people.
+        /// Human-readable lines.
         case text
-        /// An object on each line.
+        /// One JSON object per line.
         case json
     }
 
-    /// The ways between nodes.
+    /// The transport for container traffic between nodes.
     package enum OverlayKind: String, Sendable, CaseIterable {
-        /// Static routes: for nodes that share a link.
+        /// Static routes, for nodes on the same link.
         case routes
-        /// Packets in UDP: for nodes anywhere.
+        /// UDP encapsulation, for nodes on any network.
         case vxlan
-        /// Encrypted packets in UDP.
+        /// Encrypted UDP encapsulation.
         case wireguard
     }
 
-    /// What 24 bits hold.
+    /// A VXLAN network identifier has 24 bits.
     static let vxlanIDs = 1...0xff_ffff
 
     /// The default port of the API.
@@ -181,11 +259,11 @@ package struct DaemonConfiguration: Sendable, Hashable {
     /// The default port of gossip.
     package static let defaultGossipPort = 7946
 
-    /// The defaults on a host.
+    /// Creates the default configuration for a host.
     ///
     /// - Parameters:
-    ///   - hostName: Becomes the node's id.
-    ///   - address: The address the others reach this host on; see ``AddressDetection``.
+    ///   - hostName: The node's name.
+    ///   - address: The IP address at which other nodes reach this host; see ``AddressDetection``.
     package init(hostName: String, address: String) {
         nodeID = hostName
         grpcAddress = "\(address):\(Self.defaultPort)"
@@ -196,23 +274,25 @@ package struct DaemonConfiguration: Sendable, Hashable {
         advertiseAddress = "\(address):\(Self.defaultGossipPort)"
     }
 
-    /// Where the API listens for programs of this host.
+    /// The path of the API's Unix socket.
     package var socketPath: String { "\(stateDirectory)/stellar.sock" }
 
-    /// Where the HTTP gateway listens for the tunnels of `sctl dashboard`.
+    /// The path of the HTTP gateway's Unix socket, which `sctl dashboard` tunnels to.
     var gatewaySocketPath: String { "\(stateDirectory)/gateway.sock" }
 
-    /// The gossip keys, which change while the daemon runs.
+    /// The file that stores the current gossip keys.
     package var keyringPath: String { "\(dataDirectory)/gossip-keys.json" }
 
-    /// The certificate of this node, and the authority of the cluster.
+    /// The directory that stores this node's certificate and the cluster's CA.
     package var identityPath: String { "\(dataDirectory)/pki" }
 
-    /// The nodes that were known once, by which a node finds the cluster again.
+    /// The file of previously seen peers, which lets the node rejoin the cluster after a restart.
     package var knownPeersPath: String { "\(dataDirectory)/known-peers" }
 
-    /// `host:port` that other nodes reach the API on: where it listens, unless that is every address of the host, or the
-    /// address that gossip has behind a NAT.
+    /// The `HOST:PORT` at which other nodes reach the API.
+    ///
+    /// If the API listens on all addresses, or on the same one as gossip, this uses the advertised host, which may be a
+    /// NAT's external address.
     package var announcedAddress: String {
         guard let api = HostPort(grpcAddress), let advertised = HostPort(advertiseAddress) else { return grpcAddress }
         let isTranslated = api.host == HostPort(clusterAddress)?.host

@@ -1,10 +1,10 @@
 import Glibc
 
-/// The configuration of this host: defaults, file and flags, read together.
+/// Builds this host's configuration from the defaults, the file and the flags.
 package enum DefaultConfiguration {
     /// The defaults of this host, as `stellar config` prints them.
     ///
-    /// - Parameter interface: Whose address to use; nil detects it.
+    /// - Parameter interface: The network interface whose address to use, or nil to detect one.
     package static func text(nodeID: String?, interface: String?, peers: [String], namespace: String?) -> String {
         var configuration = defaults(interface: interface ?? environment("STELLAR_CONFIG_NIC"))
         if let id = nodeID ?? environment("STELLAR_CONFIG_NODE_ID") { configuration.nodeID = id }
@@ -14,10 +14,10 @@ package enum DefaultConfiguration {
         return ConfigurationFile.text(configuration)
     }
 
-    /// What the daemon runs with: the flags over the file over the defaults.
+    /// Loads the daemon's configuration. Flags override the file, which overrides the defaults.
     ///
-    /// The original had two meanings for `-c`: containerd's socket, and later the configuration file. A value that names
-    /// a regular file is the latter.
+    /// In the original Stellar, `-c` first meant containerd's socket and later the configuration file. A value that
+    /// names a regular file is treated as the configuration file.
     package static func load(file: String?, flags: ServerFlags) throws(ConfigurationError) -> DaemonConfiguration {
         var (file, flags) = (file, flags)
         if file == nil, let path = flags.containerdAddress, isRegularFile(path) {

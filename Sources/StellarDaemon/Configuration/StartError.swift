@@ -1,8 +1,8 @@
-/// Why the daemon cannot start: names the thing and the fix.
+/// An error that prevents the daemon from starting.
 package struct StartError: Error, Sendable, CustomStringConvertible {
-    /// In one line.
+    /// One line that says what failed and how to fix it.
     package var description: String
-    /// What the program ends with.
+    /// The daemon's exit status.
     package var status: ExitStatus
 
     init(_ description: String, status: ExitStatus = .failure) {
@@ -11,19 +11,18 @@ package struct StartError: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// The exit statuses of `stellar`: those of sysexits.h, by which a service manager knows what a restart cannot fix.
+/// An exit status of `stellar`, from sysexits.h. It tells the service manager whether a restart could help.
 package struct ExitStatus: Sendable, Hashable {
-    /// The number.
     package var rawValue: Int32
 
-    /// It failed, and may do better the next time.
+    /// A failure that a restart may fix.
     package static let failure = ExitStatus(rawValue: 1)
-    /// EX_NOPERM: it has not the right to do its work.
+    /// EX_NOPERM: the daemon lacks the privileges that it needs.
     package static let notPermitted = ExitStatus(rawValue: 77)
-    /// EX_CONFIG: the configuration is wrong.
+    /// EX_CONFIG: the configuration is invalid.
     package static let badConfiguration = ExitStatus(rawValue: 78)
 
-    /// The status that an error ends the program with.
+    /// Creates the exit status for an error.
     package init(of error: any Error) {
         switch error {
         case let error as StartError: self = error.status

@@ -1,17 +1,17 @@
 import StellarNet
 
 extension Examination {
-    /// Less, and an image or two fill the disk.
+    /// The free space below which an image or two can fill the disk.
     private static let littleSpace: UInt64 = 2 << 30
-    /// Every link of IPv6 carries packets of this size (RFC 8200, section 5), and programs rely on it.
+    /// The minimum MTU of IPv6 (RFC 8200, section 5), which many apps rely on.
     private static let leastPacketBytes = 1280
-    /// Limits of containers need them.
+    /// The cgroup controllers that container limits need.
     private static let neededControllers: Set<String> = ["cpu", "memory", "pids"]
 
-    /// What is right and what is wrong with the host, the basic things first.
+    /// The results of all checks, with the most fundamental first.
     var findings: [Finding] {
         guard isRoot else {
-            return [.problem("this program does not run as root, so it cannot examine the host", "sudo stellar doctor")]
+            return [.problem("cannot check the host without root privileges", "sudo stellar doctor")]
         }
         return kernel + tools + [containerdFinding] + confinement + disks + network + firewall + [clock]
             + daemonFindings
@@ -19,27 +19,29 @@ extension Examination {
 
     private var kernel: [Finding] {
         let failed = attempts.compactMap { attempt in
-            attempt.error.map { Finding.problem("\(attempt.what) does not work: \($0)", attempt.remedy) }
+            attempt.error.map { Finding.problem("cannot use \(attempt.what): \($0)", attempt.remedy) }
         }
         let worked = attempts.filter { $0.error == nil }.map(\.what)
-        return failed + (worked.isEmpty ? [] : [.ok("the kernel has \(worked.joined(separator: ", "))")]) + [cgroup]
+        let supported = "the kernel supports \(worked.joined(separator: ", "))"
+        return failed + (worked.isEmpty ? [] : [.ok(supported)]) + [cgroup]
     }
 
     private var cgroup: Finding {
         guard let controllers else {
             return .warning(
-                "the host has cgroup v1, which new versions of containerd and runc do not support much longer",
+                "the host uses cgroup v1, which containerd and runc are phasing out",
                 "boot with systemd.unified_cgroup_hierarchy=1"
             )
         }
         let missing = Self.neededControllers.subtracting(controllers).sorted()
         guard missing.isEmpty else {
             return .problem(
-                "cgroup v2 has no \(missing.joined(separator: ", ")), so such limits of containers fail",
-                "remove cgroup_disable= from the kernel's command line; in a container or VM, delegate them to it"
+                "cgroup v2 controllers are missing: \(missing.joined(separator: ", ")); "
+                    + "these container limits will fail",
+                "remove cgroup_disable= from the kernel command line; in a container or VM, delegate the controllers"
             )
         }
-        return .ok("cgroup v2 limits CPU, memory and processes")
+        return .ok("cgroup v2 can limit CPU, memory and processes")
     }
 
     private var tools: [Finding] {
@@ -110,31 +112,31 @@ extension Examination {
     private var network: [Finding] {
         var findings = heldPorts.map { held in
             Finding.problem(
-                "port \(held.port), for \(held.use), belongs to \(held.holder)",
-                "stop that program, or choose another port with \(held.flag)"
+                "port \(held.port), needed for \(held.use), is in use by \(held.holder)",
+                "stop that process, or choose another port with \(held.flag)"
             )
         }
         if hasBothFirewalls {
             findings.append(
                 .warning(
-                    "the firewall has rules of iptables-legacy and of nftables; a packet must pass both",
-                    "look at 'iptables-legacy-save', and move its rules to nftables"
+                    "the firewall has both iptables-legacy and nftables rules; packets must pass both",
+                    "list the legacy rules with 'iptables-legacy-save', and move them to nftables"
                 )
             )
         }
         if !isForwarding {
             findings.append(
                 .problem(
-                    "the host forwards no packets, though the daemon switched that on: containers reach nothing",
-                    "sysctl -w net.ipv4.ip_forward=1, and find what switches it off in /etc/sysctl.d"
+                    "IP forwarding is off although the daemon enabled it, so containers cannot reach the network",
+                    "sysctl -w net.ipv4.ip_forward=1, and check /etc/sysctl.d for a setting that disables it"
                 )
             )
         }
         if let link {
-            let text = "\(link.interface) carries packets of \(link.packetBytes) bytes"
+            let text = "\(link.interface) has an MTU of \(link.packetBytes) bytes"
             findings.append(
                 link.packetBytes < Self.leastPacketBytes
-                    ? .warning("\(text); many programs need \(Self.leastPacketBytes)", "raise its MTU") : .ok(text)
+                    ? .warning("\(text); many apps need at least \(Self.leastPacketBytes)", "raise its MTU") : .ok(text)
             )
         }
         return findings
@@ -160,7 +162,7 @@ extension Examination {
     }
 
     private var clock: Finding {
-        let remedy = "install systemd-timesyncd or chrony; the clocks decide between conflicting writes"
+        let remedy = "install systemd-timesyncd or chrony; Stellar uses timestamps to resolve conflicting writes"
         switch isClockSynchronized {
         case true?: return .ok("the clock is synchronized")
         case false?: return .warning("the clock is not synchronized", remedy)
@@ -170,12 +172,12 @@ extension Examination {
 
     private var daemonFindings: [Finding] {
         switch daemon {
-        case .notRunning: [.ok("no daemon runs here yet: stellar server starts one")]
+        case .notRunning: [.ok("the daemon is not running; start it with: stellar server")]
         case .silent(let reason):
             [.problem("the daemon does not respond: \(reason)", "see its log: journalctl -u stellar")]
         case .running(let problems, let warnings, _):
             (problems.isEmpty
-                ? [.ok("the daemon runs, and reports no problem")]
+                ? [.ok("the daemon is running and reports no problems")]
                 : problems.map { .problem("the daemon reports: \($0)", "") })
                 + warnings.map { .warning("the daemon reports: \($0)", "") }
         }

@@ -1,22 +1,22 @@
 import StellarNet
 
-/// What ``HostExaminer`` has seen of a host. ``findings`` says what that means.
+/// The facts that ``HostExaminer`` collected about a host. ``findings`` interprets them.
 struct Examination: Sendable, Hashable {
-    /// An attempt to do on this host what the daemon does.
+    /// A test of a kernel feature that the daemon needs.
     struct Attempt: Sendable, Hashable {
-        /// What works if it does.
+        /// The name of the feature.
         var what: String
-        /// nil: it worked.
+        /// nil if the test succeeded.
         var error: String?
         var remedy: String
     }
 
     struct Program: Sendable, Hashable {
         var name: String
-        /// How to get it.
+        /// The command that installs it.
         var remedy: String
         var isThere: Bool
-        /// Containers work without it.
+        /// Whether containers work without it.
         var isOptional = false
     }
 
@@ -34,13 +34,13 @@ struct Examination: Sendable, Hashable {
 
     struct Link: Sendable, Hashable {
         var interface: String
-        /// The longest packet, in bytes (MTU).
+        /// The MTU in bytes.
         var packetBytes: Int
     }
 
     enum Containerd: Sendable, Hashable {
         case version(String)
-        /// The sentence says that it is containerd's fault.
+        /// The message already names containerd as the cause.
         case failed(String)
     }
 
@@ -53,7 +53,7 @@ struct Examination: Sendable, Hashable {
     var isRoot = true
     var attempts: [Attempt] = []
     var programs: [Program] = []
-    /// Of cgroup v2 (`cgroup.controllers`); nil where the host has v1.
+    /// The cgroup v2 controllers (`cgroup.controllers`); nil if the host uses cgroup v1.
     var controllers: Set<String>?
     var containerd = Containerd.version("")
     /// nil if it could not be checked.
@@ -62,9 +62,9 @@ struct Examination: Sendable, Hashable {
     /// nil if the daemon is not running, or the kernel does not support AppArmor.
     var hasAppArmorProfile: Bool?
     var space: [FreeSpace] = []
-    /// Only looked for while no daemon runs.
+    /// Checked only if the daemon is not running.
     var heldPorts: [HeldPort] = []
-    /// The host has firewall rules of iptables' legacy kind beside those of nftables.
+    /// Whether the host has both iptables-legacy and nftables rules.
     var hasBothFirewalls = false
     var isForwarding = true
     /// nil if the daemon is not running.
@@ -74,7 +74,7 @@ struct Examination: Sendable, Hashable {
     /// The ports that clients of web apps connect to.
     var proxyPorts: [String] = []
     var bridge = "stellar0"
-    /// The interface that other nodes reach; nil where that is not known.
+    /// The interface with the advertised address; nil if unknown.
     var link: Link?
     var daemon = DaemonAnswer.notRunning
 }

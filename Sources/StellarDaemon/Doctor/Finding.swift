@@ -1,22 +1,22 @@
-/// One thing that was examined, and what is wrong with it.
+/// The result of one host check.
 package struct Finding: Sendable, Hashable {
-    /// How bad it is.
+    /// The severity of a finding.
     package enum Grade: String, Sendable {
-        /// It is as it should be.
+        /// The check passed.
         case ok
         /// Information about something that was not checked.
         case note
-        /// The node works, and something is missing or may go wrong.
+        /// The node works, but something is missing or may fail later.
         case warning
-        /// Containers, or the daemon, do not work.
+        /// Containers or the daemon cannot work.
         case problem
     }
 
-    /// How bad it is.
+    /// The severity.
     package var grade: Grade
-    /// What was found, in one line.
+    /// A one-line description.
     package var text: String
-    /// What to do about it; empty where nothing is wrong.
+    /// The suggested fix; empty if there is none.
     package var remedy: String
 
     static func ok(_ text: String) -> Finding { Finding(grade: .ok, text: text, remedy: "") }

@@ -8,15 +8,15 @@ import StellarRuntime
 import StellarState
 import StellarSystem
 
-/// Looks at the host, and tries what the daemon needs of its kernel. What it tries is in namespaces of its own, which end with the
-/// attempt.
+/// Collects facts about the host, and tests the kernel features that the daemon needs. The tests run in temporary
+/// namespaces, so they leave nothing behind.
 struct HostExaminer: Sendable {
     private static let programFolders = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
     private static let proxy = "caddy (for the proxy)"
     private static let rsync = "rsync (to copy and move volumes)"
     private static let zstd = "zstd (to restore zstd archives)"
     private static let attemptLimit = Duration.seconds(10)
-    /// The daemon collects its problems within this.
+    /// The timeout for the daemon's health report.
     private static let callLimit = Duration.seconds(5)
 
     var configuration: DaemonConfiguration
@@ -55,16 +55,16 @@ struct HostExaminer: Sendable {
 
     private func attempts() async -> [Examination.Attempt] {
         let link = ["-n", "ip", "link", "add", "try0", "type"]
-        let kernel = "boot a kernel that has it: Debian's linux-image-amd64 or linux-image-arm64"
+        let kernel = "boot a kernel that supports it, such as Debian's linux-image-amd64 or linux-image-arm64"
         var commands = [
-            // Two lower folders and no upper one: nothing is written.
+            // Two lower directories and no upper one, so nothing is written.
             ("overlayfs", ["-m", "mount", "-t", "overlay", "overlay", "-o", "lowerdir=/etc:/usr", "/tmp"], kernel),
             ("bridges", link + ["bridge"], kernel),
-            ("pairs of interfaces (veth)", link + ["veth"], kernel),
+            ("veth interfaces", link + ["veth"], kernel),
             (
                 "NAT",
                 ["-n", "iptables", "-t", "nat", "-A", "POSTROUTING", "-j", "MASQUERADE"],
-                "apt-get install iptables; if it is there, \(kernel)"
+                "apt-get install iptables; if it is already installed, \(kernel)"
             ),
         ]
         if configuration.overlay == .vxlan {
@@ -74,9 +74,9 @@ struct HostExaminer: Sendable {
             let script = """
                 command -v wg || { echo 'wg is not installed' >&2; exit 1; }
                 ip link add try0 type wireguard 2> /dev/null || command -v wireguard-go ||
-                    { echo 'neither the kernel has it, nor is wireguard-go installed' >&2; exit 1; }
+                    { echo 'the kernel has no WireGuard module and wireguard-go is not installed' >&2; exit 1; }
                 """
-            let install = "apt-get install wireguard-tools, and wireguard-go where the kernel has no WireGuard"
+            let install = "apt-get install wireguard-tools, and also wireguard-go if the kernel has no WireGuard module"
             commands.append(("WireGuard", ["-n", "sh", "-c", script], install))
         }
         var attempts: [Examination.Attempt] = []
@@ -86,15 +86,15 @@ struct HostExaminer: Sendable {
         return attempts
     }
 
-    /// Runs unshare(1). Returns what its program printed if it failed.
+    /// Runs a command with unshare(1). Returns nil on success, or else the first line of its error output.
     private func error(of arguments: [String]) async -> String? {
         switch await outcome("unshare", arguments) {
         case .ended(.exited(0), _, _): return nil
         case .ended(_, _, let errors):
             let lines = String(decoding: errors, as: UTF8.self).split(whereSeparator: \.isNewline)
-            return lines.first.map(String.init) ?? "it fails and does not say why"
+            return lines.first.map(String.init) ?? "the check failed without an error message"
         case .failed(let reason): return "unshare \(reason)"
-        case .timedOut: return "it does not end"
+        case .timedOut: return "the check timed out"
         }
     }
 
@@ -183,7 +183,7 @@ struct HostExaminer: Sendable {
         return .init(interface: interface, packetBytes: bytes)
     }
 
-    /// Tables of the legacy kind are there once a rule of theirs was (`ip_tables_names`), and `iptables` is of the other kind.
+    /// Whether legacy tables were ever used (`ip_tables_names`) although `iptables` uses the nftables backend.
     private func hasLegacyRules() -> Bool {
         guard let tables = ProcFile.read("/proc/net/ip_tables_names"), !tables.isEmpty else { return false }
         let program = ProgramSearch.path(of: "iptables", in: Self.programFolders) ?? ""
@@ -234,7 +234,7 @@ struct HostExaminer: Sendable {
             found = .running(problems: health.problems, warnings: health.warnings, peers: health.peers.count)
         } catch {
             let cause = Cause(of: error)
-            // Nobody listens on its socket.
+            // `unavailable` means that nothing is listening on the socket.
             found = cause.code == .unavailable ? .notRunning : .silent(cause.message)
         }
         await client.rpc.close()

@@ -4,7 +4,7 @@ import StellarRPC
 import StellarState
 
 extension RPCError {
-    /// The status of a call that failed with an error of any part of the daemon.
+    /// Converts any daemon error to a gRPC status.
     init(of error: any Error) {
         if let error = error as? RPCError {
             self = error

@@ -11,11 +11,12 @@ final class ContainerFreezer: Sendable {
     private static let retryDelay = Duration.seconds(1)
 
     private let runtime: ContainerRuntime
-    /// Has an empty file for each container that may be frozen, so that the next daemon can thaw it.
+    /// The directory with a marker file for each container that may be frozen, so that the daemon can thaw it after a
+    /// restart.
     private let directory: String
     private let clock: HostClock
     private let logger: Logger
-    /// When each container was last thawed; the value is nil while it is frozen.
+    /// The time at which each container was last thawed; nil while it is frozen.
     private let thawedAt = Mutex<[ContainerID: ContinuousClock.Instant?]>([:])
     /// Held from a container's freeze to its thaw.
     private let lock = KeyedLock<ContainerID>()

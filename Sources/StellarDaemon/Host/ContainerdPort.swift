@@ -8,12 +8,12 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// Provides the credentials and the other nodes for a pull.
+/// Provides the registry credentials and the peer nodes for an image pull.
 protocol PullSettings: Sendable {
     func options(for image: String) -> PullOptions
 }
 
-/// containerd, through ``ContainerRuntime``.
+/// Implements `RuntimePort` on containerd, through ``ContainerRuntime``.
 struct ContainerdPort: RuntimePort {
     /// The extension with the ``SpecificationHash``. It is not a label, because every role can filter containers by label, and
     /// could use the hash to test guesses of a password in the environment.
@@ -23,15 +23,15 @@ struct ContainerdPort: RuntimePort {
 
     var runtime: ContainerRuntime
     var pulls: any PullSettings
-    /// Paths of runtimes that apps may name.
+    /// The runtime paths that apps are allowed to use.
     var allowedRuntimes: [String]
     var policy: PrivilegePolicy
-    /// Has the sockets of apps.
+    /// The directory that contains the apps' API sockets.
     var stateDirectory: String
     /// The directory with this node's volumes.
     var volumes: String
-    var helpers: HelperPrograms
-    /// Has the content of the services' files.
+    var helpers: HelperBinaries
+    /// The store that holds the contents of the services' files.
     var store: any StorePort
     var clock: HostClock
     let reservations = DataReservations()
@@ -86,16 +86,16 @@ struct ContainerdPort: RuntimePort {
 
     func create(_ slot: Slot, files: SlotFiles, namespace: String) async throws {
         let name = slot.service.runtime
-        // containerd runs it as root, on the host.
+        // containerd runs the runtime binary as root on the host, so arbitrary paths are not allowed.
         guard !name.hasSlash || allowedRuntimes.contains(name) else {
             throw Cause(
                 .permissionDenied,
-                "the runtime \(name) is not allowed on this node; name it without a path, or start the daemon with "
+                "the runtime \(name) is not allowed on this node; specify it without a path, or start the daemon with "
                     + "--allowed-runtime \(name)"
             )
         }
         var service = slot.service
-        // The first runtime, which files of the original name, has no logs with times.
+        // App files for the original Stellar name containerd's v1 runtime, which cannot write timestamped logs.
         if name == Self.firstRuntime { service.runtime = Service.defaultRuntime }
         if let folder = AppSocket(slot)?.folder(in: stateDirectory) {
             service.mounts.append(Mount(source: folder, destination: AppSocket.mountPoint, options: ["ro"]))
@@ -215,16 +215,16 @@ struct ContainerdPort: RuntimePort {
 }
 
 extension ContainerRuntime {
-    /// Checks the requester against the role that a container of this node is marked with.
+    /// Checks that the requester has the role that a local container is labeled with.
     ///
-    /// A container can outlive the revision that it was made from, so the app's record is not enough.
+    /// A container can outlive the revision that it was created from, so checking the app's record is not enough.
     func checkAccess(to id: ContainerID, by requester: Requester) async throws {
         guard !requester.isAdmin else { return }
         guard let container = try await container(id.description) else {
             throw Cause(.notFound, "container \(id) not found")
         }
         if container.labels[ContainerLabels.role] != AccessRole.deploy.rawValue {
-            try requester.requireAdmin(because: "container \(id) has privileges on its node")
+            try requester.requireAdmin(because: "container \(id) has privileged access to its node")
         }
     }
 }

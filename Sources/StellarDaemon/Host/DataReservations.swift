@@ -25,8 +25,9 @@ final class DataReservations: Sendable {
             if let user = users.first(where: { Self.covers($0, reserved: replica, wholeService: wholeService) }) {
                 throw ClusterError(
                     .failedPrecondition,
-                    "cannot run the command of \(service) a second time: \(user) is using its data, and two copies could "
-                        + "corrupt it. Give another command (sctl run \(service) -- COMMAND), or first: sctl stop \(service)"
+                    "cannot run the default command of \(service): \(user) is using its data, and a second copy could "
+                        + "corrupt it. Specify another command (sctl run \(service) -- COMMAND), "
+                        + "or stop the service first: sctl stop \(service)"
                 )
             }
             try checkFree(replica)

@@ -3,19 +3,19 @@ import StellarCore
 package import StellarState
 import StellarSystem
 
-/// Small blocking file operations, for a thread pool.
+/// Blocking file system helpers. Call them from a thread pool.
 package enum Disk {
     package static func makeDirectory(_ path: String, mode: mode_t = 0o755) throws(DiskError) {
         var made = path.isAbsolutePath ? "" : "."
         for part in path.pathParts {
             made += "/\(part)"
-            guard mkdir(made, mode) == 0 || errno == EEXIST else { throw failure("make directory", made) }
+            guard mkdir(made, mode) == 0 || errno == EEXIST else { throw failure("create directory", made) }
         }
     }
 
-    /// Writes a file so that a reader, or a crash, sees the old content or the new.
+    /// Replaces a file atomically: a reader sees either the old or the new content, even after a crash.
     ///
-    /// - Parameter isDurable: it is the new one also after a power failure.
+    /// - Parameter isDurable: Whether to sync the file to disk, so that the new content survives a power failure.
     package static func replace(_ path: String, with text: String, mode: mode_t = 0o644, isDurable: Bool = false) throws
     {
         do {
@@ -25,19 +25,19 @@ package enum Disk {
         }
     }
 
-    /// Checks that not every user of the host can read a file with a key.
+    /// Throws if a key file is world-readable.
     ///
-    /// - Parameter option: the flag that names the file.
+    /// - Parameter option: The flag or setting that specified the file, for the error message.
     static func requireSecret(_ path: String, option: String? = nil) throws(StartError) {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return }
         throw StartError(
-            "\(option.map { "\($0): " } ?? "")every user of this host can read \(path); run: chmod 600 \(path)",
+            "\(option.map { "\($0): " } ?? "")\(path) is readable by all users; run: chmod 600 \(path)",
             status: .badConfiguration
         )
     }
 
-    /// The last bytes of a file; none when it is not there.
+    /// Returns the last bytes of a file, or an empty array if the file does not exist.
     static func tail(_ path: String, bytes wanted: Int) throws -> [UInt8] {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {
@@ -52,7 +52,7 @@ package enum Disk {
         return Array(bytes.prefix(max(0, count)))
     }
 
-    /// The names in a directory, sorted; none when it is not there.
+    /// Returns the sorted entries of a directory, or an empty array if the directory does not exist.
     static func names(in path: String) throws -> [String] {
         guard let directory = opendir(path) else {
             if errno == ENOENT { return [] }
@@ -69,28 +69,29 @@ package enum Disk {
         return names.sorted()
     }
 
-    /// Where a symbolic link points; empty for what is none.
+    /// Returns the target of a symbolic link, or an empty string if the path is not a link.
     static func linkTarget(_ path: String) -> String {
         var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))
         let count = readlink(path, &buffer, buffer.count)
         return String(decoding: buffer.prefix(max(0, count)).map { UInt8(bitPattern: $0) }, as: UTF8.self)
     }
 
-    /// The path of this program, also after it was replaced by another version.
+    /// The path of the running binary. It stays valid after an upgrade has replaced the file.
     static var ownProgram: String {
         let path = linkTarget("/proc/self/exe")
         return isReplaced(path) ? String(path.dropLast(replacedMark.count)) : path
     }
 
-    /// The folder of this program.
+    /// The directory that contains the running binary.
     static var ownFolder: String {
         let path = ownProgram
         return path.lastIndex(of: "/").map { String(path[..<$0]) } ?? "/"
     }
 
-    /// Whether a helper process runs a binary that an upgrade has replaced with this process's.
+    /// Whether a helper process is still running a binary from before the last upgrade.
     ///
-    /// False if this process's own binary has been replaced too: the one on disk is then unproven, and for the next daemon to start.
+    /// Returns false if this process's binary has been replaced too. The binary on disk is then untested, so the next
+    /// daemon should be the first to run it.
     static func runsOlderProgram(_ pid: Int32) -> Bool {
         isReplaced(linkTarget("/proc/\(pid)/exe")) && !isReplaced(linkTarget("/proc/self/exe"))
     }
@@ -100,7 +101,7 @@ package enum Disk {
 
     private static let replacedMark = " (deleted)"
 
-    /// Removes a directory of files; one that is not there is fine. A link in it is removed, not followed.
+    /// Removes a directory and its files, if it exists. Symbolic links are removed, not followed.
     package static func removeDirectory(_ path: String) throws {
         for name in try names(in: path) {
             let file = "\(path)/\(name)"
@@ -115,7 +116,7 @@ package enum Disk {
     }
 }
 
-/// Why a file or a directory cannot be used.
+/// An error from a file or directory operation.
 package struct DiskError: DomainError {
     package var code: ErrorCode
     package var message: String

@@ -2,7 +2,7 @@ import StellarCore
 import StellarRuntime
 
 extension NodeCapacity {
-    /// What placement counts with on this machine.
+    /// Returns this node's capacity, as used by the scheduler.
     static func ofThisMachine() -> NodeCapacity {
         let host = HostHealth.now()
         return NodeCapacity(

@@ -8,23 +8,23 @@ import StellarRuntime
 import StellarState
 import StellarSystem
 
-/// The files of containers under the data directory: `containers/<id>/` has the log, and what is mounted as
-/// hosts, hostname and resolv.conf. New containers get a copy of the directory's `resolv.conf`.
+/// Manages the per-container files in the data directory. `containers/<id>/` holds a container's log and its hosts,
+/// hostname and resolv.conf files. New containers get a copy of the data directory's `resolv.conf`.
 struct HostFiles: FilesPort {
     var dataDirectory: String
-    /// Has the secrets that are masked in quoted output.
+    /// The store with the secrets to mask in quoted output.
     var store: (any StorePort)?
 
     private var containers: String { "\(dataDirectory)/containers" }
 
-    /// Makes the directory of the containers' files.
+    /// Creates the `containers` directory.
     func prepareDirectory() async throws {
         let containers = containers
-        // What programs print is nobody else's business.
+        // Container logs can contain sensitive data, so only root may read them.
         try await NIOThreadPool.singleton.runIfActive { try Disk.makeDirectory(containers, mode: 0o700) }
     }
 
-    /// Writes the resolv.conf of new containers. Those that run keep the one that they started with.
+    /// Writes the resolv.conf for new containers. Running containers keep their existing copy.
     func setNameserver(_ gateway: IPv4Address) async throws {
         let path = "\(dataDirectory)/resolv.conf"
         try await NIOThreadPool.singleton.runIfActive {
@@ -40,7 +40,7 @@ struct HostFiles: FilesPort {
         let (directory, shared) = ("\(containers)/\(slot.id)", "\(dataDirectory)/resolv.conf")
         try await NIOThreadPool.singleton.runIfActive {
             try Disk.makeDirectory(directory)
-            EndedLogs(directory: ended).restore(slot.id.description, to: directory)
+            RetainedLogs(directory: ended).restore(slot.id.description, to: directory)
             let resolvConf = ProcFile.read(shared) ?? ""
             // The nameserver listens on the bridge's address.
             let gateway = resolvConf.split(separator: "\n").first { $0.hasPrefix("nameserver ") }
@@ -53,35 +53,35 @@ struct HostFiles: FilesPort {
     }
 
     func remove(_ id: String) async throws {
-        // An id names a directory here; one that could leave it never had one.
+        // The id is used as a directory name, so reject path traversal. No directory exists for such an id.
         guard !id.hasSlash, id != ".", id != "..", !id.isEmpty else { return }
         let (directory, ended) = ("\(containers)/\(id)", ended)
         try await ContainerFile.remove([SlotFiles(directory: directory).copies])
         try await NIOThreadPool.singleton.runIfActive {
-            EndedLogs(directory: ended).take(id, from: directory)
+            RetainedLogs(directory: ended).take(id, from: directory)
             try Disk.removeDirectory(directory)
         }
     }
 
     func removeOldLogs() async {
         let ended = ended
-        try? await NIOThreadPool.singleton.runIfActive { EndedLogs(directory: ended).removeOld() }
+        try? await NIOThreadPool.singleton.runIfActive { RetainedLogs(directory: ended).removeOld() }
     }
 
-    /// What happened to apps on this node.
+    /// The path of this node's event log.
     var events: String { "\(dataDirectory)/events.log" }
 
-    /// Logs of replicas that are gone.
+    /// The directory with the logs of removed replicas.
     private var ended: String { "\(dataDirectory)/ended" }
 
     /// The log of a replica.
     struct Log: Sendable, Hashable {
         var path: String
-        /// The replica is gone.
+        /// Whether the replica has been removed.
         var isEnded: Bool
     }
 
-    /// The logs that there are, by the ids of their replicas.
+    /// Returns all logs on this node, keyed by replica id.
     func logs() throws -> [String: Log] {
         var logs: [String: Log] = [:]
         for folder in [ended, containers] {
@@ -98,7 +98,8 @@ struct HostFiles: FilesPort {
         return try await NIOThreadPool.singleton.runIfActive { try Disk.names(in: containers) }
     }
 
-    /// With less, neither the database nor a container can work. A disk that is small by itself is full with less than a twentieth.
+    /// The disk counts as full below this many free bytes, or below 5% of its size if that is less. Neither the
+    /// database nor a container works reliably then.
     private static let minimumFree: UInt64 = 64 << 20
 
     func shortage() async -> String? {
@@ -118,7 +119,7 @@ struct HostFiles: FilesPort {
         return store?.maskingSecrets(of: id.app, in: lines) ?? lines
     }
 
-    /// The container's own names lead to its address, as other containers see it.
+    /// Returns the contents of a container's `/etc/hosts`, which maps its own names to its IP address.
     ///
     /// For a replica, these include its service's names, so that a health check that uses them tests this replica.
     static func hosts(_ slot: Slot, address: IPv4Address?, gateway: IPv4Address?) -> String {
@@ -159,10 +160,12 @@ struct HostFiles: FilesPort {
         }.joined()
     }
 
-    /// A name is tried as it is first: the nameserver knows the services of the asking app by their short names. What it does
-    /// not know is searched in the host's domains, by glibc; musl then searches nowhere, and the nameserver does it.
+    /// Returns the shared resolv.conf. With `ndots:0`, a name is tried unqualified first, because the nameserver
+    /// resolves the short service names of the calling app. glibc then tries the host's search domains. musl does not,
+    /// so the nameserver searches them on its behalf.
     ///
-    /// Without a search list, glibc makes one of the host name, and asks the world for names such as `redis.web.0`.
+    /// The search list is never empty. Otherwise glibc would derive one from the host name, and leak queries such as
+    /// `redis.web.0` to public DNS.
     static func resolvConf(gateway: IPv4Address, domains: [String]) -> String {
         let search = domains.isEmpty ? "." : domains.joined(separator: " ")
         return "nameserver \(gateway)\nsearch \(search)\noptions ndots:0\n"

@@ -1,13 +1,13 @@
 import Glibc
 import StellarSystem
 
-/// This host, as the Health service shows it.
+/// The host information that the Health service reports.
 struct HostHealth: Sendable, Hashable {
-    /// uname(2): `Linux` and the release.
+    /// The system name (`Linux`) and the kernel release, from uname(2).
     var systemName: String
     var systemRelease: String
     var cpus: Int64
-    /// Bytes, of /proc/meminfo (proc_meminfo(5)).
+    /// Memory sizes in bytes, from /proc/meminfo (proc_meminfo(5)).
     var memoryTotal: Int64
     var memoryFree: Int64
     var memoryUsed: Int64
@@ -30,13 +30,13 @@ struct HostHealth: Sendable, Hashable {
         withUnsafeBytes(of: &tuple) { bytes in String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self) }
     }
 
-    /// The lines of /proc/meminfo that count, in bytes.
+    /// The relevant fields of /proc/meminfo, in bytes.
     struct Memory: Sendable, Hashable {
         var total: Int64 = 0
         var free: Int64 = 0
         var available: Int64 = 0
 
-        /// The kernel lists them first (fs/proc/meminfo.c), so that of its fifty lines the others are not looked at.
+        /// Parses only the first lines, because the kernel lists these fields first (fs/proc/meminfo.c).
         init(meminfo: String) {
             var lines = meminfo.utf8[...]
             var missing = 3

@@ -7,18 +7,18 @@ import StellarRPC
 import StellarRuntime
 import StellarState
 
-/// Checks replicas from their host: commands through containerd, the rest over the network.
+/// Runs health checks from the host: command checks through containerd, and all others over the network.
 struct HostProbes: ProbePort {
-    /// The name of the command in the container: a check of the same replica never runs beside it.
+    /// The exec id of a command check. A fixed id works because checks of one replica never overlap.
     private static let commandName = "stellar-health"
-    /// How much of a response is searched for a text.
+    /// The maximum number of response bytes to search for the expected text.
     private static let maximumBytes = 64 << 10
-    /// How much of what a check says goes to other nodes.
+    /// The maximum number of bytes of check output that is shared with other nodes.
     private static let shownBytes = 300
 
     var runtime: ContainerRuntime
     var freezer: ContainerFreezer?
-    /// Has the secrets that are masked in a check's output.
+    /// The store with the secrets to mask in a check's output.
     var store: (any StorePort)?
 
     func check(ofImage reference: String) async throws -> HealthCheck? {
@@ -55,14 +55,14 @@ struct HostProbes: ProbePort {
         do {
             result = try await runtime.run(command, in: id.description, as: Self.commandName, timeout: timeout)
         } catch {
-            // containerd's fault, or the container has just ended, which is noticed anyway.
+            // Either containerd failed, or the container has just exited, which is detected separately.
             return .unknown
         }
         let output = result.output.isEmpty ? "" : ": \(result.output)"
         switch result.status {
         case 0: return .healthy
-        case nil: return .unhealthy("\(command[0]) did not end within \(GoDuration.format(timeout))\(output)")
-        case let status?: return .unhealthy("\(command[0]) ended with status \(status)\(output)")
+        case nil: return .unhealthy("\(command[0]) timed out after \(GoDuration.format(timeout))\(output)")
+        case let status?: return .unhealthy("\(command[0]) exited with status \(status)\(output)")
         }
     }
 
@@ -71,7 +71,7 @@ struct HostProbes: ProbePort {
             try await ProxyTarget(address: address, port: port).connect(within: timeout)
             return .healthy
         } catch {
-            return .unhealthy("no connection to port \(port)")
+            return .unhealthy("cannot connect to port \(port)")
         }
     }
 
@@ -79,7 +79,7 @@ struct HostProbes: ProbePort {
         let what = "GET \(request.path) on port \(request.port)"
         var headers = ["Host": "\(address):\(request.port)", "User-Agent": "stellar", "Accept": "*/*"]
         for (name, value) in request.headers {
-            // Names of headers have no case.
+            // Header names are case-insensitive.
             for known in headers.keys where known.lowercased() == name.lowercased() { headers[known] = nil }
             headers[name] = value
         }
@@ -96,11 +96,11 @@ struct HostProbes: ProbePort {
                 return .unhealthy("\(what): status \(response.status)")
             }
             return response.contains(request.body)
-                ? .healthy : .unhealthy("\(what): no \"\(request.body)\" in the response")
+                ? .healthy : .unhealthy("\(what): the response does not contain \"\(request.body)\"")
         } catch is NoHTTPResponse {
-            return .unhealthy("\(what): no response of HTTP within \(GoDuration.format(timeout))")
+            return .unhealthy("\(what): no HTTP response within \(GoDuration.format(timeout))")
         } catch {
-            return .unhealthy("\(what): no connection")
+            return .unhealthy("\(what): cannot connect")
         }
     }
 
@@ -110,7 +110,7 @@ struct HostProbes: ProbePort {
         _ port: UInt16,
         _ timeout: Duration
     ) async -> ProbeResult {
-        let what = "gRPC health of \(service.isEmpty ? "the server" : service) on port \(port)"
+        let what = "gRPC health check of \(service.isEmpty ? "the server" : service) on port \(port)"
         do {
             let client = RPCClient(address: .tcp(host: "\(address)", port: Int(port)))
             let status = try await RPCHealth.check(service, of: client, options: RPCCallOptions(timeout: timeout))

@@ -4,11 +4,11 @@ import StellarCore
 import StellarRuntime
 import StellarSystem
 
-/// The processes of this host, through /proc and /sys/fs/cgroup.
+/// Inspects this host's processes through /proc and /sys/fs/cgroup.
 struct HostProcesses: ProcessPort {
     /// The containerd namespace of the containers.
     var namespace: String
-    /// A container with more has got over its start in any case.
+    /// The maximum number of processes to sample. A container with more has certainly finished starting.
     private static let maximumProcesses = 64
 
     func sample(_ pid: UInt32) -> ProcessSample? {
@@ -19,7 +19,7 @@ struct HostProcesses: ProcessPort {
         var samples: [ProcessSample] = []
         var waiting = [pid]
         while let pid = waiting.popLast(), samples.count < Self.maximumProcesses {
-            // A descendant that is gone meanwhile does not count; without the first there is no tree.
+            // Skip processes that have exited in the meantime.
             guard var sample = sample(pid) else { continue }
             if sample.isWaiting { sample.sleep = ProcessSleep.remaining(pid) }
             let times = (ProcFile.read("/proc/\(pid)/schedstat") ?? "").split(separator: " ")

@@ -3,9 +3,9 @@ import StellarRuntime
 import StellarState
 import StellarSystem
 
-/// Copies the secrets that a container is pinned to from the store to the container.
+/// Copies the secret versions that a container uses from the store into the container.
 struct HostSecrets: Sendable {
-    /// How long a start waits for a value, which can arrive after the revision that uses it.
+    /// How long a container start waits for a secret, which can arrive after the revision that uses it.
     private static let arrivalTimeout = Duration.seconds(5)
 
     let containers: ContainerSecrets

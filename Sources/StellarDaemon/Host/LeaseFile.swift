@@ -1,6 +1,7 @@
 import StellarSystem
 
-/// Where a node keeps what it has granted: in a file of the state directory, for the next daemon of the same run of the machine.
+/// Persists the leases that this node has granted in the state directory. They survive a daemon restart, but not a
+/// reboot.
 struct LeaseFile: Sendable {
     private var path: String
     private var run: String
@@ -8,7 +9,7 @@ struct LeaseFile: Sendable {
     /// - Parameter directory: the state directory.
     init(in directory: String) {
         path = "\(directory)/leases"
-        // Another one after each start of the machine (random(4)).
+        // The boot id changes on every reboot (random(4)).
         run = ProcFile.read("/proc/sys/kernel/random/boot_id") ?? "\n"
     }
 
@@ -18,7 +19,8 @@ struct LeaseFile: Sendable {
         return String(text.dropFirst(run.count))
     }
 
-    /// What cannot be written is forgotten by the next daemon: then others wait a little longer.
+    /// Saves the grants. Errors are ignored: if the file is missing after a restart, other nodes only wait a little
+    /// longer.
     func write(_ text: String) {
         try? Disk.replace(path, with: run + text, mode: 0o600)
     }

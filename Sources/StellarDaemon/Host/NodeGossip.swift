@@ -6,13 +6,13 @@ import StellarState
 import StellarStore
 import Synchronization
 
-/// ``GossipPort`` on a real ``GossipNode``.
+/// Implements ``GossipPort`` with a real ``GossipNode``.
 final class NodeGossip: GossipPort {
-    /// The leave message goes out with the next few rounds of gossip, within tenths of a second; after this time no other
-    /// node is there to receive it.
+    /// The timeout for leaving the cluster. The leave message is normally delivered within tenths of a second, so
+    /// reaching this timeout means that no other node is reachable.
     static let leaveLimit = Duration.seconds(5)
 
-    /// Gossip has a thread of its own: what clients ask of the API must not delay an answer to a ping.
+    /// Gossip runs on its own thread, so that API load cannot delay responses to pings.
     private static let thread = MultiThreadedEventLoopGroup(numberOfThreads: 1)
 
     private let node: GossipNode
@@ -26,8 +26,8 @@ final class NodeGossip: GossipPort {
     private let leave: AsyncStream<Void>.Continuation
 
     /// - Parameters:
-    ///   - encode: makes the metadata of this node at its host.
-    ///   - accepts: whether a claim about another node is its own.
+    ///   - encode: Encodes this node's gossip metadata.
+    ///   - accepts: Returns whether a claim about another node really comes from that node.
     /// - Throws: ``StartError``.
     init(
         _ configuration: DaemonConfiguration,
@@ -61,7 +61,7 @@ final class NodeGossip: GossipPort {
         }
     }
 
-    /// Binds the gossip port and receives packets. It sends when it runs.
+    /// Binds the gossip port and starts receiving packets. Nothing is sent until ``run()`` is called.
     ///
     /// - Throws: ``StartError``.
     func bind(_ configuration: DaemonConfiguration) async throws {
@@ -73,18 +73,18 @@ final class NodeGossip: GossipPort {
             }
             let holder = PortHolder.ofGossip(port: address.port).map { " by \($0)" } ?? ""
             throw StartError(
-                "ClusterAddress: \(address) is taken\(holder); stop it, or set another port with --bind-port"
+                "ClusterAddress: \(address) is in use\(holder); stop that process, or change --bind-port"
             )
         }
     }
 
-    /// Takes part until the task is cancelled, or until a person requests it to leave.
+    /// Participates in gossip until the task is cancelled or an operator asks the node to leave.
     func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await self.node.run() }
             group.addTask { for await _ in self.leaving {} }
             defer { group.cancelAll() }
-            // The first to end is one that failed, or that has left; or all were cancelled.
+            // The first task finishes only on an error, after leaving the cluster, or on cancellation.
             try await group.next()
         }
     }
@@ -105,7 +105,7 @@ final class NodeGossip: GossipPort {
         leave.finish()
     }
 
-    /// A node that left knows no other node any more.
+    /// Whether this node has left the cluster. It then reports no other members.
     private var isOut: Bool { hasLeft.withLock { $0 } }
 
     func members() async -> [ClusterMember] {
@@ -118,7 +118,7 @@ final class NodeGossip: GossipPort {
         guard !isOut else { return [] }
         let members = await node.members()
         return await node.peers().map { peer in
-            // A declared peer is an address; who is there is known once it was reached.
+            // A configured peer is only an address. Its node name is known once it has been reached.
             let there = members.first { peer.isReached && peer.endpoints.contains($0.endpoint) }
             return JoinAddress(peer, node: peer.name ?? there?.name)
         }
@@ -139,7 +139,7 @@ final class NodeGossip: GossipPort {
             try await node.forget(name)
         } catch let error as GossipNodeError {
             switch error.code {
-            case .unknownNode: throw ClusterError(.notFound, "there is no node \(name)")
+            case .unknownNode: throw ClusterError(.notFound, "node \(name) not found")
             case .isAlive: throw ClusterError(.failedPrecondition, "\(name) is alive; stop its daemon first")
             default: throw ClusterError(.unavailable, error.message)
             }
@@ -163,7 +163,7 @@ final class NodeGossip: GossipPort {
         var problems = [await node.health().problem].compactMap { $0.map { "gossip: \($0)" } }
         for peer in await node.peers() where peer.isDeclared && !peer.isReached {
             guard peer.lastSuccess == nil, let error = peer.lastError else { continue }
-            problems.append("the peer \(peer.address) was not reached yet: \(error)")
+            problems.append("cannot reach peer \(peer.address) yet: \(error)")
         }
         return problems
     }
@@ -182,8 +182,8 @@ final class NodeGossip: GossipPort {
 }
 
 extension NodeGossip: StoreGossip {
-    func listen(_ report: @escaping @Sendable (StoreGossipNews) -> Void) async {
-        // Before the members are looked at: nothing falls in between.
+    func listen(_ report: @escaping @Sendable (StoreGossipEvent) -> Void) async {
+        // Subscribe before reading the members, so that no event is missed.
         let (messages, events) = (node.messages(), node.events())
         await reportMembers(report)
         await withDiscardingTaskGroup { group in
@@ -204,7 +204,7 @@ extension NodeGossip: StoreGossip {
         }
     }
 
-    private func reportMembers(_ report: @Sendable (StoreGossipNews) -> Void) async {
+    private func reportMembers(_ report: @Sendable (StoreGossipEvent) -> Void) async {
         for member in await node.members() where !member.isSelf {
             switch member.state {
             case .alive, .suspect: if member.hasAPI { report(.alive(member.name)) }
@@ -215,29 +215,29 @@ extension NodeGossip: StoreGossip {
 
     func broadcast(_ message: [UInt8], about subject: String) async {
         guard !isOut else { return }
-        // What is too long for it is found missing later.
+        // If the message is too large to broadcast, the other nodes detect the gap later.
         try? await node.broadcast(message, about: subject)
     }
 
     func send(_ message: [UInt8], to name: String) async {
         guard !isOut else { return }
-        // A node that does not receive it gets it by an exchange.
+        // If the message is lost, the node gets the data in a later store exchange.
         try? await node.send(message, to: name)
     }
 }
 
 extension MemberStatus {
-    /// A member without one, such as Serf's agent, has no store.
+    /// Whether the member announces an API address. Members without one, such as a Serf agent, have no store.
     fileprivate var hasAPI: Bool { !NodeAnnouncement(metadata: metadata).address.isEmpty }
 }
 
 extension DaemonConfiguration {
-    /// - Throws: ``StartError``, for what ``validate()`` has let through.
+    /// - Throws: ``StartError`` for an invalid setting that ``validate()`` did not catch.
     fileprivate func gossip(keyring: Keyring?) throws -> GossipNodeConfiguration {
         var gossip = GossipNodeConfiguration(name: nodeID)
         guard let bind = GossipEndpoint(clusterAddress), let advertise = GossipEndpoint(advertiseAddress) else {
             throw StartError(
-                "ClusterAddress and AdvertiseAddress: not both are ADDRESS:PORT",
+                "ClusterAddress and AdvertiseAddress must both have the form ADDRESS:PORT",
                 status: .badConfiguration
             )
         }

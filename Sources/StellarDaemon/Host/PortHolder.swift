@@ -3,31 +3,32 @@ import StellarAgent
 import StellarCore
 import StellarSystem
 
-/// The program that listens on a port of this host, so that the error about a taken port can name it.
+/// The process that is listening on a host port. It is named in port conflict errors.
 struct PortHolder: Sendable, Hashable, CustomStringConvertible {
     var pid: Int32
-    /// Its name, of at most 15 bytes (proc_pid_comm(5)).
+    /// The process name, at most 15 bytes long (proc_pid_comm(5)).
     var program: String
 
     var description: String { "\(program) (process \(pid))" }
 
-    /// A busy host has a line of 150 bytes for each of its connections in these tables.
+    /// The size limit for reading a socket table. Each connection takes about 150 bytes.
     private static let maximumTableBytes = 16 << 20
 
-    /// The first program found that has a listening TCP socket on the port; nil where none is seen, as of a process in
-    /// another process namespace.
+    /// Returns the first process with a listening TCP socket on the port. Returns nil if there is none, or if it is in
+    /// another PID namespace.
     static func ofTCP(port: Int) -> PortHolder? {
         holder(of: port, tables: ["/proc/net/tcp", "/proc/net/tcp6"], state: listening)
     }
 
-    /// The same for gossip, which needs the port for TCP and for UDP.
+    /// Returns the process that is using the port for TCP or UDP. Gossip needs both.
     static func ofGossip(port: Int) -> PortHolder? {
         ofTCP(port: port) ?? holder(of: port, tables: ["/proc/net/udp", "/proc/net/udp6"], state: unconnected)
     }
 
-    /// The program whose connections a published port would take.
+    /// Returns the process whose connections would be diverted by publishing the port.
     ///
-    /// - Parameter gateway: this node's, which no port is published on: the nameserver is there.
+    /// - Parameter gateway: This node's gateway address. The nameserver listens there, and ports are not published on
+    ///   it.
     static func of(_ port: PublishedPort, gateway: IPv4Address?) -> PortHolder? {
         let isTCP = port.transport == .tcp
         // An IPv6 socket also accepts IPv4 if it is bound to `::` or to an IPv4-mapped address.
@@ -79,7 +80,7 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
         let links = Set(inodes.map { "socket:[\($0)]" })
         for pid in ((try? Disk.names(in: "/proc")) ?? []).compactMap({ Int32($0) }).sorted() {
             let folder = "/proc/\(pid)/fd"
-            // A process may end while it is looked at.
+            // The process may exit during the scan.
             for name in (try? Disk.names(in: folder)) ?? [] where links.contains(Disk.linkTarget("\(folder)/\(name)")) {
                 let program = ProcFile.read("/proc/\(pid)/comm") ?? "?"
                 return PortHolder(pid: pid, program: String(program.prefix { !$0.isNewline }))
@@ -88,17 +89,18 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
         return nil
     }
 
-    /// The inodes of the sockets that a port belongs to.
+    /// Returns the inodes of the sockets that are bound to a port.
     ///
     /// - Parameters:
-    ///   - table: The content of `/proc/net/tcp`, `udp`, `tcp6` or `udp6` (proc_pid_net(5)): a heading, then lines whose
-    ///     fields are number, local address and port in hexadecimal, remote ones, state, …; the tenth is the inode.
-    ///   - state: Of the sockets that count.
+    ///   - table: The content of `/proc/net/tcp`, `udp`, `tcp6` or `udp6` (proc_pid_net(5)). After a heading, each line
+    ///     has an index, the local and remote address and port in hexadecimal, and the state. The tenth field is the
+    ///     inode.
+    ///   - state: The socket state to match.
     static func sockets(table: String, port: Int, state: Substring = listening) -> [UInt64] {
         sockets(table: table, state: state) { $1 == port }
     }
 
-    /// - Parameter matches: gets the local address, in hexadecimal as it is in the table, and the port.
+    /// - Parameter matches: Called with the local address, in the table's hexadecimal format, and the port.
     private static func sockets(
         table: String,
         state: Substring,
@@ -119,14 +121,15 @@ struct PortHolder: Sendable, Hashable, CustomStringConvertible {
         }
     }
 
-    /// TCP_LISTEN of linux/net/tcp_states.h.
+    /// TCP_LISTEN from linux/net/tcp_states.h.
     static let listening: Substring = "0A"
-    /// What a UDP socket without a peer has there (TCP_CLOSE).
+    /// The state of an unconnected UDP socket (TCP_CLOSE).
     private static let unconnected: Substring = "07"
 }
 
 extension PublishedPort.Place {
-    /// Whether a port there takes connections to the address that a program has, 0.0.0.0 for all.
+    /// Whether a published port would intercept connections to a socket bound to `address`. 0.0.0.0 means all
+    /// addresses.
     fileprivate func takes(_ address: IPv4Address) -> Bool {
         switch self {
         case .everywhere, .interface: true
@@ -136,8 +139,8 @@ extension PublishedPort.Place {
 }
 
 extension IPv4Address {
-    /// Reads an address of `/proc/net/tcp` or `tcp6`: one or four 32-bit words in the machine's byte order. Of IPv6 addresses it
-    /// accepts only `::` and `::ffff:a.b.c.d` (RFC 4291, section 2.5.5.2).
+    /// Parses an address from `/proc/net/tcp` or `tcp6`: one or four 32-bit words in host byte order. The only IPv6
+    /// addresses accepted are `::` and `::ffff:a.b.c.d` (RFC 4291, section 2.5.5.2).
     fileprivate init?(table text: Substring) {
         let words = Self.words(table: text)
         guard let last = words.last ?? nil,

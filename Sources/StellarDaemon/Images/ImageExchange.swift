@@ -35,9 +35,9 @@ struct LayerClaims {
     }
 }
 
-/// This node's part in sharing images: it connects pulls to the other nodes, and serves blobs to them.
+/// Shares images between nodes: lets this node's pulls fetch blobs from other nodes, and serves blobs to them.
 final class ImageExchange: PullSettings {
-    /// How often a node that waits for one of this node's downloads gets its progress.
+    /// The interval between progress reports to a node that is waiting for one of this node's downloads.
     private static let reportInterval = Duration.milliseconds(100)
 
     private struct Download {
@@ -90,7 +90,7 @@ final class ImageExchange: PullSettings {
         try await body()
     }
 
-    /// Records that bytes have arrived. This counts for all downloads, because layers take turns on a fast link.
+    /// Records that bytes have arrived. This counts as progress for all downloads, because they share the link.
     func didReceive() {
         downloads.withLock { downloads in
             for digest in downloads.keys { downloads[digest]?.progress &+= 1 }
@@ -104,7 +104,7 @@ final class ImageExchange: PullSettings {
         }
     }
 
-    // MARK: Requests of other nodes
+    // MARK: Requests from other nodes
 
     func claim(_ request: PeerBlobClaim) -> [String] {
         claims.withLock { $0.claim(request.digest, for: request.node, now: cluster.clock.now) }

@@ -9,15 +9,15 @@ import StellarStore
 import StellarSystem
 import Synchronization
 
-/// Keeps this node's share of the pushed images, and removes the images that nothing needs.
+/// Stores this node's copies of pushed images, and removes unused images.
 final class ImageKeeper: Sendable {
     /// How many nodes keep each pushed image.
     static let copies = 2
-    /// A rollout changes the store many times, and one pass is enough for all of them.
+    /// The debounce delay. A rollout changes the store many times, and one pass covers all of them.
     private static let delay = Duration.seconds(2)
 
     private struct State {
-        /// When this process first found each image unused.
+        /// The time at which this process first found each image unused.
         var unusedSince: [ImageReference: ContinuousClock.Instant] = [:]
         /// The images of each history entry, so that it is decoded only once.
         var revisions: [StoreKey: (stamp: StoreStamp, app: String, images: [String])] = [:]
@@ -36,7 +36,7 @@ final class ImageKeeper: Sendable {
         self.exchange = exchange
         self.logger = logger
         copying = Controller(
-            failure: "cannot keep a pushed image",
+            failure: "cannot replicate a pushed image",
             interval: .seconds(60),
             clock: clock,
             logger: logger
@@ -158,7 +158,7 @@ final class ImageKeeper: Sendable {
         var images: [ImageInfo]
         if request.name.isEmpty {
             guard store.hasSynced else {
-                throw ClusterError(.unavailable, "it has not received the cluster's state yet; try again")
+                throw ClusterError(.unavailable, "the node has not received the cluster state yet; try again")
             }
             images = try await expiredImages(.prune, deletedTags: Set(request.deletedTags), withSizes: true)
         } else {
@@ -184,7 +184,7 @@ final class ImageKeeper: Sendable {
         deletedTags: Set<String>,
         withSizes: Bool = false
     ) async throws -> [ImageInfo] {
-        // Images first: whatever made this node pull one of them is then known below.
+        // List the images first, so that the usage computed below includes the reason for every listed image.
         let images = try await runtime.images(withSizes: withSizes).filter { $0.labels[ContentLabels.managed] != nil }
         guard !images.isEmpty else { return [] }
         var kept = Set(try await runtime.containers(filters: []).compactMap { ImageReference($0.image) })

@@ -12,7 +12,7 @@ import Synchronization
 
 /// Receives one image from a client. A push is a pull in which the client takes the place of the registry.
 final class ImagePush: ContentSource {
-    /// The most tags for one app, and for all apps.
+    /// The maximum number of tags for each app, and of tags shared by all apps.
     private static let maximumTags = 1000
     private static let stallLimit = Duration.seconds(60)
 
@@ -65,7 +65,7 @@ final class ImagePush: ContentSource {
             result.image.nodes += [try await makeSecondCopy(of: image)].compactMap(\.self)
         } catch {
             result.warning =
-                "only \(cluster.own.id) has the image, until another node can take a copy: \(Cause(of: error).message)"
+                "only \(cluster.own.id) has the image until another node can copy it: \(Cause(of: error).message)"
         }
         try await responses.send(.with { $0.result = result })
     }
@@ -74,12 +74,12 @@ final class ImagePush: ContentSource {
         // A name that was copied from the list of images includes its app.
         let app = start.app.isEmpty ? ImageReference(start.name)?.owner : start.app
         if let app {
-            if let problem = Name.problem(with: app) { throw ClusterError(.invalidArgument, "the app name \(problem)") }
+            if let problem = Name.problem(with: app) { throw ClusterError(.invalidArgument, "app: \(problem)") }
             try Requester.current.checkAccess(to: App(name: app))
             try Requester.current.checkAccess(toExisting: exchange.cache.current.apps[app])
         } else if !Requester.current.isAdmin {
             let advice = "to push it for one app, add --app NAME"
-            throw ClusterError(.permissionDenied, "pushing an image for all apps needs the role admin; \(advice)")
+            throw ClusterError(.permissionDenied, "pushing an image for all apps requires the admin role; \(advice)")
         }
         guard let name = ImageReference(start.name), name.digest == nil, let tag = name.pushed(for: app) else {
             throw ClusterError(.invalidArgument, "invalid image name \(quoted(start.name)); use NAME or NAME:TAG")
@@ -145,7 +145,7 @@ final class ImagePush: ContentSource {
 
     private func withClient<Result>(_ body: () async throws -> Result?) async throws -> Result {
         guard let result = try? await body() else {
-            throw ImageError(.interrupted, "the upload has stopped; push the image again to continue")
+            throw ImageError(.interrupted, "the upload was interrupted; push the image again to resume")
         }
         return result
     }
@@ -158,8 +158,8 @@ final class ImagePush: ContentSource {
         guard needed > Double(disk.free) else { return }
         throw ImageError(
             .tooLarge,
-            "node \(cluster.own.id) has \(HumanSize.format(disk.free)) free, which is too little for a layer of "
-                + "\(HumanSize.format(UInt64(blob.size))); make room, for example with sctl images prune"
+            "node \(cluster.own.id) has \(HumanSize.format(disk.free)) free, which is not enough for a layer of "
+                + "\(HumanSize.format(UInt64(blob.size))); free some space, for example with sctl images prune"
         )
     }
 }

@@ -155,7 +155,7 @@ final class PeerContent: ImagePeers {
     }
 }
 
-/// Tells the nodes that wait for this node that its downloads advance.
+/// Reports download progress to the nodes that are waiting for this node.
 private struct CountedSource: ContentSource {
     let source: any ContentSource
     let exchange: ImageExchange
@@ -180,7 +180,7 @@ private struct PeerSource: ContentSource {
         var bytes: Int
         var period: Duration
 
-        /// While there are other sources.
+        /// The minimum rate while other sources are available.
         static let brisk = Pace(bytes: 1 << 20, period: .seconds(5))
         static let any = Pace(bytes: 1, period: .seconds(30))
     }
@@ -257,7 +257,7 @@ private struct PeerSource: ContentSource {
                 continue
             }
             total += Int64(chunk.data.count)
-            guard total <= limit else { throw ClusterError(.dataLoss, "it sends too many bytes") }
+            guard total <= limit else { throw ClusterError(.dataLoss, "the node sent more data than expected") }
             let start = clock.now
             try await sink(chunk.data)
             idle()
@@ -281,7 +281,7 @@ extension RPCResponses where Element: Sendable {
             }
             group.addTask {
                 try await clock.sleep(until: deadline)
-                throw ClusterError(.deadlineExceeded, "it is too slow")
+                throw ClusterError(.deadlineExceeded, "the transfer is too slow")
             }
             defer { group.cancelAll() }
             return try await group.next() ?? nil

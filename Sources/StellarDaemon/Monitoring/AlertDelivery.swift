@@ -10,8 +10,8 @@ protocol AlertTransport: Sendable {
     func send(_ request: HTTPRequest) async throws
 }
 
-/// Follows no redirects and refuses loopback and link-local addresses, so that a URL cannot reach the node's own services or
-/// its cloud metadata.
+/// Sends notifications with libcurl. It follows no redirects and refuses loopback and link-local addresses, so that a
+/// URL cannot reach the node's own services or the cloud metadata service.
 struct CurlAlertTransport: AlertTransport {
     private static let timeout = Duration.seconds(10)
 
@@ -32,7 +32,7 @@ struct CurlAlertTransport: AlertTransport {
             throw ClusterError(.unavailable, reason)
         }
         guard (200..<300).contains(status) else {
-            throw ClusterError(.unavailable, "it answered with status \(status)")
+            throw ClusterError(.unavailable, "the receiver responded with status \(status)")
         }
     }
 }

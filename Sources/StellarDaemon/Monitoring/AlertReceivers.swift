@@ -23,7 +23,7 @@ struct AlertReceivers: Sendable {
         guard !Loopback.contains(host) else {
             throw ClusterError(
                 .invalidArgument,
-                "any node may send alerts, so use an address that all can reach, not \(host)"
+                "any node may send alerts, so use an address that all nodes can reach, not \(host)"
             )
         }
         let detected: AlertReceiver.Format =
@@ -63,7 +63,7 @@ struct AlertReceivers: Sendable {
 
     private func receiver(named name: String) throws -> AlertReceiver {
         guard let receiver = store.get(name, from: Tables.alertReceivers) else {
-            throw ClusterError(.notFound, "there is no receiver \"\(name.prefix(100))\"; see: sctl alerts list")
+            throw ClusterError(.notFound, "receiver \"\(name.prefix(100))\" not found; see: sctl alerts list")
         }
         return receiver
     }

@@ -4,8 +4,8 @@ import StellarSystem
 
 /// Sends alerts and heartbeats if this node is the cluster's sender.
 ///
-/// The sender is chosen by hashing the names of the live nodes, so each side of a partition has one. What was sent is in the
-/// replicated store, so the next sender neither repeats an alert nor forgets to resolve it.
+/// The sender is chosen by hashing the names of the live nodes, so each side of a network partition has one. Sent
+/// alerts are recorded in the replicated store, so a new sender neither repeats an alert nor forgets to resolve it.
 actor AlertSender {
     static let interval = Duration.seconds(10)
     private static let heartbeatInterval = Duration.seconds(60)
@@ -41,7 +41,8 @@ actor AlertSender {
     /// Forgets how long each alert has lasted, because this node is not watching them.
     func pause() { tracker = nil }
 
-    /// Notifies every receiver of what has changed for it. A failed delivery is repeated by the next call.
+    /// Sends each receiver the alerts that have fired or resolved since its last notification. The next call retries a
+    /// failed delivery.
     func update(_ snapshot: ClusterSnapshot) async throws {
         var tracker = tracker ?? AlertTracker(now: clock.now)
         tracker.observe(snapshot.alerts, now: clock.now)

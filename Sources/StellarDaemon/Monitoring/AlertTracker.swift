@@ -4,7 +4,7 @@ import StellarState
 struct AlertTracker: Sendable {
     /// How long a problem must last before it is sent.
     static let delay = Duration.seconds(30)
-    /// The same for a problem that normally ends by itself, such as a replica that is starting.
+    /// The delay for a problem that normally resolves by itself, such as a replica that is starting.
     static let infoDelay = Duration.seconds(15 * 60)
     /// How long a problem must be gone before it is resolved.
     static let recovery = Duration.seconds(20)
@@ -22,13 +22,13 @@ struct AlertTracker: Sendable {
         var last: ContinuousClock.Instant
     }
 
-    /// The alerts that are current or were so within ``recovery``, by id.
+    /// The alerts that are active, or were active within ``recovery``, keyed by id.
     private var sightings: [String: Sighting] = [:]
     private var current: [String] = []
     private let start: ContinuousClock.Instant
     private var now: ContinuousClock.Instant
 
-    /// - Parameter now: When this node became the sender.
+    /// - Parameter now: The time at which this node became the sender.
     init(now: ContinuousClock.Instant) {
         start = now
         self.now = now
@@ -47,7 +47,7 @@ struct AlertTracker: Sendable {
         sightings = sightings.filter { now - $0.value.last < Self.recovery }
     }
 
-    /// What to tell a receiver, given the alerts that it was sent and that have not been resolved.
+    /// Returns the changes to send to a receiver, given the unresolved alerts that it was already sent.
     func changes(since sent: [Alert]) -> Changes {
         let severities = Dictionary(sent.map { ($0.id, $0.severity) }, uniquingKeysWith: max)
         let firing = current.compactMap { sightings[$0] }.filter { sighting in
@@ -59,7 +59,7 @@ struct AlertTracker: Sendable {
         return Changes(firing: firing.map(\.alert), resolved: resolved)
     }
 
-    /// A problem that is now reported under another kind is not over.
+    /// Whether the problem is still reported under another alert kind, in which case it is not resolved.
     private func isOngoing(_ alert: Alert) -> Bool {
         let successor: String? =
             switch alert.kind {

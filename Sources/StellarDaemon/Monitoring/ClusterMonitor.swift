@@ -4,7 +4,7 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// Takes snapshots of the cluster, and runs this node's share of monitoring.
+/// Takes snapshots of the cluster, and runs this node's monitoring tasks.
 actor ClusterMonitor {
     /// How often the disk is measured and the certificate files are read.
     private static let slowInterval = Duration.seconds(60)
@@ -56,7 +56,7 @@ actor ClusterMonitor {
 
     /// Runs until the task is cancelled.
     ///
-    /// - Parameter directories: Their file systems are watched for low space.
+    /// - Parameter directories: The directories whose file systems are watched for low disk space.
     nonisolated func run(watching directories: [String], logger: Logger) async {
         let store = cluster.store
         let sender = AlertSender(store: store, transport: receivers.transport, clock: cluster.clock)
@@ -81,7 +81,8 @@ actor ClusterMonitor {
         }
     }
 
-    /// Publishes the free space from when it falls below 10% until it is 12% again. A node with enough space writes nothing.
+    /// Publishes the free disk space once it falls below 10%, until it recovers to 12%. A node with enough space writes
+    /// nothing.
     private func reportDiskSpace(of directories: [String]) async throws {
         let disks = directories.compactMap { DiskSpace(at: $0) }.filter { $0.totalBytes > 0 }
         guard let free = disks.map({ Int(100 * Double($0.freeBytes) / Double($0.totalBytes)) }).min() else { return }

@@ -18,7 +18,7 @@ extension ClusterSnapshot {
         return Alert.Severity.allCases.reversed().flatMap { severity in all.filter { $0.severity == severity } }
     }
 
-    /// A drained node is expected to go down.
+    /// The nodes that are down unexpectedly. Drained nodes are excluded.
     private var lostNodes: [NodeState] { nodes.filter { !$0.isUp && !$0.isDraining } }
 
     /// A node cannot tell a dead peer from an unreachable one. If it has lost several, and with them the majority, a
@@ -31,7 +31,8 @@ extension ClusterSnapshot {
             let upCount = nodes.count(where: \.isUp)
             let names = down.prefix(10).map(\.name).joined(separator: ", ") + (down.count > 10 ? " and others" : "")
             let summary =
-                "\(node) reaches only \(upCount) of \(nodes.count) nodes. The network is partitioned, or \(names) are down."
+                "\(node) can reach only \(upCount) of \(nodes.count) nodes. "
+                + "The network is partitioned, or \(names) are down."
             return [
                 Alert(
                     kind: Alert.partition,
@@ -58,7 +59,7 @@ extension ClusterSnapshot {
         nodes.compactMap { node in
             guard let free = node.freeDiskPercent else { return nil }
             return Alert(
-                kind: "disk_full",
+                kind: Alert.diskFull,
                 subject: node.name,
                 severity: free < 3 ? .critical : .warning,
                 summary: "The disk of \(node.name) has \(free)% free space left.",
@@ -79,7 +80,7 @@ extension ClusterSnapshot {
             if isCrashing {
                 "\(service.name) keeps crashing."
             } else if isCutOff {
-                "\(node) reaches \(counts) of \(service.name)."
+                "\(node) can reach \(counts) of \(service.name)."
             } else {
                 "\(service.name) \(state): \(counts) ready."
             }
@@ -97,7 +98,7 @@ extension ClusterSnapshot {
         guard deploy.time > now - Self.failureLifetime else { return nil }
         let outcome = deploy.isPaused ? "its rollout is paused" : "was rolled back"
         return Alert(
-            kind: "deploy_failed",
+            kind: Alert.deployFailed,
             subject: deploy.app,
             severity: .warning,
             summary: "The last deploy of \(deploy.app) failed and \(outcome).",
@@ -114,13 +115,17 @@ extension ClusterSnapshot {
         guard !job.stopped else { return nil }
         let isRunning = job.runs.first?.state == JobRun.State.running.rawValue
         if job.hasNextRun, job.nextRun.seconds < now - Self.scheduleTolerance, !isRunning {
-            return alert("job_missed", summary: "The job \(job.name) missed a scheduled run.", hint: "sctl jobs list")
+            return alert(
+                Alert.jobMissed,
+                summary: "The job \(job.name) missed a scheduled run.",
+                hint: "sctl jobs list"
+            )
         }
         guard let last = job.runs.first(where: \.hasFinishedAt), last.state == JobRun.State.failed.rawValue,
             !job.schedule.isEmpty || last.finishedAt.seconds > now - Self.failureLifetime
         else { return nil }
         return alert(
-            "job_failed",
+            Alert.jobFailed,
             summary: "The last run of the job \(job.name) failed.",
             hint: "sctl jobs logs \(job.name)"
         )
@@ -142,12 +147,12 @@ extension ClusterSnapshot {
             }
             switch report.condition {
             case .missing:
-                return alert("volume_unusable", .critical, summary: "Volume \(name) is missing from its disk.")
+                return alert(Alert.volumeUnusable, .critical, summary: "Volume \(name) is missing from its disk.")
             case .conflict:
-                return alert("volume_unusable", .critical, summary: "Volume \(name) has no single primary copy.")
+                return alert(Alert.volumeUnusable, .critical, summary: "Volume \(name) has no single primary copy.")
             default:
                 return report.standbyWarning(standby, now: now).map {
-                    alert("standby_overdue", .warning, summary: "V\($0.dropFirst()).")
+                    alert(Alert.standbyOverdue, .warning, summary: "V\($0.dropFirst()).")
                 }
             }
         }
@@ -161,7 +166,7 @@ extension ClusterSnapshot {
             let days = left / Self.day
             let time = left <= 0 ? "has expired" : days < 2 ? "expires within two days" : "expires in \(days) days"
             return Alert(
-                kind: "certificate_expiring",
+                kind: Alert.certificateExpiring,
                 subject: host,
                 severity: days < 2 ? .critical : .warning,
                 summary: "The certificate of \(host) \(time).",
@@ -183,12 +188,37 @@ extension ClusterSnapshot {
     }
 }
 
-/// The kinds that the delivery of alerts has rules for.
+/// The kinds of alerts. `make reference` copies their comments to `Docs/Reference/Metrics.md`.
 extension Alert {
+    /// Critical. A node is down or unreachable, or its daemon has been stopped for over a minute. Drained nodes are
+    /// excluded. If the node is gone permanently, run `sctl cluster remove NODE`.
     static let nodeDown = "node_down"
+    /// Critical. The reporting node has lost contact with two or more nodes, and no longer has a majority.
     static let partition = "partition"
+    /// Warning. Some replicas of a service are not ready. Critical if none is ready, and info while they are only
+    /// starting.
     static let replicasMissing = "replicas_missing"
+    /// Warning. A replica restarted 3 times in 10 minutes. Critical if no replica is ready. Clears after 5 minutes
+    /// without a restart.
     static let crashLoop = "crash_loop"
+    /// Warning. A failure paused a rolling update, or a deploy was rolled back. After a rollback, clears at the next
+    /// deploy or after 24 hours.
+    static let deployFailed = "deploy_failed"
+    /// Warning. A job's last run failed. If the job has no schedule, the alert clears after 24 hours.
+    static let jobFailed = "job_failed"
+    /// Warning. A scheduled run is over 2 minutes late.
+    static let jobMissed = "job_missed"
+    /// Warning. A standby copy missed two updates.
+    static let standbyOverdue = "standby_overdue"
+    /// Critical. A volume is missing from its disk, or has conflicting primaries.
+    static let volumeUnusable = "volume_unusable"
+    /// Warning. The file system of the data directory or of `/var/lib/containerd` has under 10% free space. Critical
+    /// under 3%.
+    static let diskFull = "disk_full"
+    /// Warning. A certificate has under 14 days left, or a sixth of its lifetime if that is shorter. Critical under 2
+    /// days. Certificates from the cluster's own CA are excluded.
+    static let certificateExpiring = "certificate_expiring"
+    /// Warning. The last notification could not be delivered to a receiver.
     static let deliveryFailed = "delivery_failed"
 
     var message: MonitorAlert {

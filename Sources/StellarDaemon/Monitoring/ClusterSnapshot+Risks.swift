@@ -4,7 +4,7 @@ import StellarState
 import SwiftProtobuf
 
 extension ClusterSnapshot {
-    /// What the failure of each node would stop or destroy.
+    /// The services and volumes that would not survive the failure of a single node.
     var risks: [MonitorRisk] { services.compactMap(risk) + volumes.compactMap { risk($0.report) } }
 
     /// A service is at risk if all of its running replicas are on one node.
@@ -17,8 +17,8 @@ extension ClusterSnapshot {
             $0.subject = service.name
             $0.effect = obstacle == nil ? "interrupted" : "down"
             $0.detail =
-                obstacle.map { "It cannot move, because \($0)." }
-                ?? "It restarts after \(GoDuration.format(service.spec.lostAfter)) on another node, if one has room."
+                obstacle.map { "It cannot be rescheduled, because \($0)." }
+                ?? "It is rescheduled after \(GoDuration.format(service.spec.lostAfter)) if another node has room."
         }
     }
 

@@ -2,7 +2,7 @@ import StellarAPI
 import StellarCore
 import StellarState
 
-/// What this node knows about the cluster at one moment. Alerts, risks and metrics are pure functions of it.
+/// This node's view of the cluster at one moment. Alerts, risks and metrics are pure functions of the snapshot.
 ///
 /// It comes from gossip and the local store alone, so taking it causes no traffic.
 struct ClusterSnapshot: Sendable {
@@ -56,12 +56,12 @@ struct ClusterSnapshot: Sendable {
     /// Seconds since 1970.
     var now: Int64
     var nodes: [NodeState] = []
-    /// Without jobs.
+    /// All services except jobs.
     var services: [ServiceState] = []
     var jobs: [JobsJob] = []
     var failedDeploys: [FailedDeploy] = []
     var volumes: [(report: VolumeReport, standby: StandbyPolicy?)] = []
-    /// When each host's certificate is valid, in seconds since 1970.
+    /// The validity period of each host name's certificate, in seconds since 1970.
     var certificates: [String: ClosedRange<Int64>] = [:]
     /// The receivers that did not accept their last notification.
     var failingReceivers: [String] = []

@@ -2,7 +2,7 @@ import StellarAgent
 import StellarCore
 import StellarNet
 
-/// The host's network, through ``ContainerNetwork``.
+/// Implements `NetworkPort` on the host, through ``ContainerNetwork``.
 struct HostNetwork: NetworkPort {
     var network: ContainerNetwork
     var nodeNetwork: NodeNetwork
@@ -15,7 +15,7 @@ struct HostNetwork: NetworkPort {
     }
 
     func attach(_ id: ContainerID, loopbackOnly: Bool) async throws -> IPv4Address? {
-        // No container starts on a subnet that may be another node's.
+        // Never start a container on a subnet that may belong to another node.
         if !loopbackOnly { try await nodeNetwork.confirmedSubnet() }
         async let attachment = network.attach(id.description, loopbackOnly: loopbackOnly)
         // The process may resolve the names of its app as soon as it starts.

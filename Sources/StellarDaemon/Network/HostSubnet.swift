@@ -1,11 +1,11 @@
 import StellarCore
 import StellarNet
 
-/// The host's bridge and firewall, its routes to other nodes, and the nameserver on the bridge.
+/// Manages the host's bridge, firewall, routes to other nodes, and nameserver.
 struct HostSubnet: SubnetPort {
     var network: ContainerNetwork
     var nameserver: NodeNameserver
-    /// The file of this host's key for encrypted tunnels.
+    /// The path of this node's WireGuard private key.
     var keyPath: String
 
     private var overlay: Overlay { Overlay(bridge: network.configuration.bridge, keyPath: keyPath) }

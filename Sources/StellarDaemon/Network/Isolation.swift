@@ -3,21 +3,23 @@ import StellarNet
 import StellarState
 import StellarSystem
 
-/// Keeps the firewalls of this node's isolated containers: each lets in the addresses that its app has now.
+/// Maintains the firewalls of this node's isolated containers. Each firewall admits the current IP addresses of its own
+/// app.
 actor Isolation {
     private let network: ContainerNetwork
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let owners: AddressOwners
     private var applied: [ContainerID: ContainerFirewall] = [:]
-    /// By app.
+    /// Serializes updates for each app.
     private let turn = KeyedLock<String>()
 
     init(network: ContainerNetwork, cache: LiveAppCache, directory: ServiceDirectory, owners: AddressOwners) {
         (self.network, self.cache, self.directory, self.owners) = (network, cache, directory, owners)
     }
 
-    /// Before a slot's process starts: it has its firewall, and those of its app on this node let it in.
+    /// Installs a replica's firewall before its process starts, and allows its address in the app's other firewalls on
+    /// this node.
     func prepare(_ slot: Slot) async throws {
         guard slot.service.network else { return }
         if slot.service.isIsolated {
@@ -31,7 +33,7 @@ actor Isolation {
         try? await update(slot.id.app)
     }
 
-    /// Brings all firewalls up to date. One that fails keeps its rules, and holds up no other.
+    /// Updates all firewalls. If one update fails, that firewall keeps its rules and the others are still updated.
     func update() async throws {
         let present = Set(owners.all.values)
         applied = applied.filter { present.contains($0.key) }
@@ -64,7 +66,8 @@ actor Isolation {
         applied[id] = firewall
     }
 
-    /// The node itself checks health and forwards ports, from its gateway.
+    /// Returns the addresses that may connect to an app. These include the gateway, which is the source of health
+    /// checks and forwarded ports.
     private func trusted(_ app: String) -> Set<IPv4Address> {
         let own = owners.all.filter { $0.value.app == app }.keys
         return Set(directory.addresses(of: app) + own + [network.subnet?.gateway].compactMap(\.self))

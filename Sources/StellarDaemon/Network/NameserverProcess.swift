@@ -10,10 +10,10 @@ import StellarSystem
 struct NameserverSettings: Sendable, Codable {
     /// The node's subnet. The nameserver listens on its gateway.
     var subnet: IPv4Subnet
-    /// More networks that may send queries.
+    /// Additional networks that may send queries.
     var clients: [IPv4Subnet]
     var domain: String
-    /// As `host:port`; empty to use the host's resolvers.
+    /// The upstream servers as `host:port`; empty to use the host's resolvers.
     var upstreams: [String]
 
     func nameserver(
@@ -45,9 +45,9 @@ struct NameserverFiles: Sendable {
 
     /// The log of ``ZoneChange``s.
     var zone: String { "\(directory)/zone" }
-    /// Names the process that the daemon wants to run.
+    /// The pid file, which identifies the current nameserver process.
     var pid: String { "\(directory)/pid" }
-    /// Written by the process: empty while it serves, and otherwise the reason why it does not.
+    /// The status file. The process leaves it empty while serving, and otherwise writes the error to it.
     var status: String { "\(directory)/status" }
     var output: String { "\(directory)/output" }
 
@@ -55,10 +55,11 @@ struct NameserverFiles: Sendable {
     var process: DetachedProcess? { ProcFile.read(pid).flatMap { DetachedProcess($0) } }
 }
 
-/// `stellar nameserver`: the process that answers containers' DNS queries, also while the daemon is down.
+/// `stellar nameserver`: the process that answers containers' DNS queries, even while the daemon is down.
 package struct NameserverProcess: Sendable {
     private static let period = Duration.seconds(1)
-    /// It exits when the pid file has not named it for this many periods. Until then it finishes its forwarded queries.
+    /// The process exits after the pid file has named another process, or none, for this many periods. The delay lets
+    /// forwarded queries finish.
     private static let maximumMisses = 3
 
     private let files: NameserverFiles
@@ -90,7 +91,7 @@ package struct NameserverProcess: Sendable {
             let status = nameserver.problem ?? ""
             if status != reported, (try? Disk.replace(files.status, with: status)) != nil { reported = status }
             try await Task.sleep(for: Self.period)
-            // Keeps the work small that the next query has to wait for.
+            // Apply zone changes now, so that the next query has little to catch up on.
             log.catchUp()
             misses = files.process?.pid == getpid() ? 0 : misses + 1
         }
@@ -102,7 +103,7 @@ extension NameserverSettings {
         self = try JSONDecoder().decode(Self.self, from: Data(json.utf8))
     }
 
-    /// The same text for equal settings.
+    /// Returns deterministic JSON, so that settings can be compared as text.
     func json() throws -> String {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]

@@ -14,10 +14,10 @@ struct NetworkOverview: Sendable {
     var statuses: [String: NetworkStatus]
     var outcome: Overlay.Outcome
     var foreign: [ForeignNetwork]
-    /// Why containers may not start on this node; empty where they may.
+    /// The reason containers cannot start on this node; empty if they can.
     var waiting: String
 
-    /// The state of a claim that stands.
+    /// Returns the state of an undisputed claim.
     private func state(_ claim: SubnetClaim) -> ClaimState {
         if claim.node == node, case .confirming = standing { return .confirming }
         return .held

@@ -9,7 +9,7 @@ import StellarSystem
 actor NodeNameserver {
     /// How often the process is checked.
     private static let period = Duration.seconds(2)
-    /// How long the process may take to start or to exit. It needs some milliseconds on an idle host.
+    /// The timeout for the process to start or exit. It takes a few milliseconds on an idle host.
     private static let processLimit = Duration.seconds(10)
     private static let pollInterval = Duration.milliseconds(5)
 
@@ -42,14 +42,14 @@ actor NodeNameserver {
         self.settings = settings
     }
 
-    /// Why containers cannot resolve names; empty if they can, and before the node has a subnet.
+    /// The reasons containers cannot resolve names. Empty if DNS works, or if the node has no subnet yet.
     nonisolated var problems: [String] { controller.problems }
 
     /// Resolves a name as a container of `app` does, or as the host does if `app` is nil.
     ///
     /// - Throws: ``NetworkError``.
     func ask(_ name: String, type: String, app: String?) async throws -> NameserverAnswer {
-        guard let current else { throw NetworkError(.unavailable, "this node has no subnet yet, so no nameserver") }
+        guard let current else { throw NetworkError(.unavailable, "the nameserver is waiting for this node's subnet") }
         if let problem = problems.first { throw NetworkError(.unavailable, problem) }
         return try await current.resolver.ask(name, type: type, app: app)
     }
@@ -75,7 +75,7 @@ actor NodeNameserver {
         await controller.run(waitsFirst: true) { try await check() }
     }
 
-    /// Ends the process, and waits until its port is free.
+    /// Stops the process, and waits until its port is free.
     func stop() async {
         guard let process = files.process else { return }
         unlink(files.pid)
@@ -98,7 +98,8 @@ actor NodeNameserver {
         if let reason = ProcFile.read(files.status), !reason.isEmpty { throw NetworkError(.unavailable, reason) }
     }
 
-    /// False after an upgrade, too, because an older binary may not understand the zone.
+    /// Whether the process is running with these arguments. Returns false after an upgrade, because an older binary may
+    /// not understand the zone.
     private func isRunning(with arguments: [String]) -> Bool {
         guard let process = files.process, process.isRunning else { return false }
         return !Disk.runsOlderProgram(process.pid)

@@ -3,11 +3,11 @@ import StellarNet
 import StellarState
 import StellarStore
 
-/// What health and the API report of the network, and the routes that people add.
+/// Network status for health checks and the API, and user-defined routes.
 extension NodeNetwork {
     var standing: SubnetClaims.Standing { claims.standing }
 
-    /// What does not work, one problem an entry. Looks at the interface now: people ask when it has just lost its connection.
+    /// Returns the current network problems. It checks the link first, because users often ask just after it went down.
     func problems() async -> [String] {
         if let address = settings.address { _ = try? await checkLink(address) }
         var problems = [linkProblem].compactMap { $0 }
@@ -15,14 +15,15 @@ extension NodeNetwork {
         case .unclaimed, .confirming, .held: break
         case .disputed(let subnet, let node):
             problems.append(
-                "subnet \(subnet) is disputed: node \(node) has an older claim; node \(settings.node) claims another subnet"
+                "subnet \(subnet) is disputed: node \(node) has an older claim; "
+                    + "node \(settings.node) will claim another subnet"
             )
         case .exhausted(let reason): problems.append(reason)
         }
         if let own = usableSubnet, let other = foreign.first(where: { $0.subnet.overlaps(own) }) {
             problems.append(
-                "subnet \(own) of this node's containers overlaps \(other), which the host uses itself; remove that, or choose "
-                    + "another Subnet on all nodes"
+                "this node's container subnet \(own) overlaps the host network \(other); remove that network, or set "
+                    + "a different Subnet on all nodes"
             )
         }
         if let overlayProblem { problems.append("overlay: \(overlayProblem)") }
@@ -34,7 +35,7 @@ extension NodeNetwork {
         return problems + mismatches.map { "overlay: \($0)" }
     }
 
-    /// All claims as they stand, and this host's routes to them.
+    /// Returns all subnet claims and this host's routes to them.
     func overview() -> NetworkOverview {
         NetworkOverview(
             node: settings.node,
@@ -49,23 +50,24 @@ extension NodeNetwork {
         )
     }
 
-    /// The subnets that the cluster's network is cut into.
+    /// Returns the node subnets that the cluster network is divided into.
     func allSubnets() -> [IPv4Subnet] { (try? settings.network.nodeSubnets()) ?? [] }
 
-    /// The subnet of a node whose claim stands; nil for other nodes.
+    /// Returns a node's subnet, or nil if the node has no undisputed claim.
     func knownSubnet(of node: String) -> IPv4Subnet? {
         SubnetTable(storedClaims).standing.first { $0.node == node }?.subnet
     }
 
-    /// This node's subnet, once containers may start on it; another node's where its claim stands.
+    /// Returns a node's subnet. For this node, it waits until the subnet is confirmed. For another node, it requires an
+    /// undisputed claim.
     func subnet(of node: String) async throws -> IPv4Subnet {
-        guard !node.isEmpty else { throw SubnetError(.invalidArgument, "node is empty: a subnet belongs to a node") }
+        guard !node.isEmpty else { throw SubnetError(.invalidArgument, "a node name is required") }
         if node == settings.node { return try await confirmedSubnet() }
         if let subnet = knownSubnet(of: node) { return subnet }
-        throw SubnetError(.failedPrecondition, "node \(node) has no subnet; its own daemon claims one when it joins")
+        throw SubnetError(.failedPrecondition, "node \(node) has no subnet; it claims one when it joins the cluster")
     }
 
-    /// The routes to the nodes' subnets, each by its host's address, and those that people added.
+    /// Returns the routes to the nodes' subnets, via each node's IP address, and the user-defined routes.
     func routes() -> [AddedRoute] {
         let statuses = statuses()
         let nodes = SubnetTable(storedClaims).standing.compactMap { claim in
@@ -85,33 +87,35 @@ extension NodeNetwork {
             throw SubnetError(
                 .failedPrecondition,
                 "cannot add a route to \(route.destination): it overlaps subnet \(claim.subnet) of node \(claim.node); "
-                    + "the daemons make the routes to nodes' subnets"
+                    + "Stellar manages the routes to node subnets"
             )
         }
         try await store.write([Tables.routes.put(route, at: route.destination)])
     }
 
-    /// Networks that no host routes elsewhere: this host, its link, groups (RFC 6890, RFC 5771).
+    /// Networks that cannot be routed: "this host", loopback, link-local and multicast (RFC 6890, RFC 5771).
     private static let reserved = ["0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3"].compactMap {
         IPv4Subnet($0)
     }
 
+    /// Returns the reason a user-defined route is not allowed, or nil if it is.
+    ///
     /// - Parameters:
-    ///   - hosts: the addresses of all nodes: a route to one would cut the nodes off from it.
-    ///   - link: the network between them: packets for others there would go to the route's target.
+    ///   - hosts: The IP addresses of all nodes. A route that covers one would make that node unreachable.
+    ///   - link: The network that connects the nodes. A route that overlaps it would divert local traffic.
     static func refusal(of route: AddedRoute, hosts: [IPv4Address], link: IPv4Subnet? = nil) -> String? {
         if let network = reserved.first(where: { $0.overlaps(route.destination) }) { return "it overlaps \(network)" }
         if let host = hosts.first(where: { route.destination.contains($0) }) {
             return "\(host) is the address of a node"
         }
         if let link, link.overlaps(route.destination) {
-            return "it overlaps \(link), which the nodes reach without a router"
+            return "it overlaps \(link), which is directly connected to the nodes"
         }
         if let network = reserved.first(where: { $0.contains(route.target) }) { return "its target is in \(network)" }
         return nil
     }
 
-    /// Removes an added route from all nodes; a missing one is fine.
+    /// Removes a user-defined route from all nodes, if it exists.
     func deleteRoute(_ destination: IPv4Subnet) async throws {
         try await store.update(destination, in: Tables.routes, to: nil)
     }

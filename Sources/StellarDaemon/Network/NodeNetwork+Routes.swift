@@ -7,25 +7,25 @@ import StellarStore
 
 /// The routes to the other nodes' containers.
 extension NodeNetwork {
-    /// By node: what it reports of its network, for nodes with a claim.
+    /// Returns the network status of each node that has a claim, keyed by node name.
     func statuses() -> [String: NetworkStatus] {
         var statuses: [String: NetworkStatus] = [:]
         for claim in storedClaims { statuses[claim.node] = store.network(of: claim.node) }
         return statuses
     }
 
-    /// The routes that people added.
+    /// The user-defined routes.
     var addedRoutes: [AddedRoute] {
         store.rows(in: Tables.routes).map(\.value)
     }
 
-    /// Reports this host's address in the store, and brings the host's routes to what all nodes report.
+    /// Publishes this node's IP address in the store, and updates the host's routes to match the status of all nodes.
     func applyRoutes() async throws {
         guard let subnet = move.hostSubnet else { return }
         guard let address = settings.address else {
             guard storedClaims.contains(where: { $0.node != settings.node }) else { return }
             overlayProblem =
-                "node \(settings.node) advertises no IPv4 address, so no node has a route to its containers; "
+                "node \(settings.node) advertises no IPv4 address, so other nodes cannot reach its containers; "
                 + "set one with --advertise-addr"
             return
         }
@@ -48,30 +48,31 @@ extension NodeNetwork {
         if let plan { try await apply(plan, link: mtu) }
     }
 
-    /// Ethernet's. Containers do not get more: what leaves the cluster passes links that carry no more.
+    /// The Ethernet MTU. Containers never get a larger one, because traffic that leaves the cluster crosses links with
+    /// this limit.
     private static let ordinaryMTU: UInt32 = 1500
 
-    /// Looks at the interface with this address, and notes why the other nodes do not reach this host. Behind NAT it never has
-    /// the address that they use.
+    /// Checks the interface that has the advertised address, and records any link problem. Behind NAT, no interface has
+    /// that address.
     func checkLink(_ address: IPv4Address) async throws -> HostLink? {
         let link = try await host.link(at: address)
         switch link {
         case let link? where link.isConnected: linkProblem = nil
         case let link?:
             linkProblem =
-                "interface \(link.name), at which the other nodes reach this host, has no connection; check its cable and: "
-                + "ip link show \(link.name)"
+                "interface \(link.name), which connects this node to the cluster, has no link; check the cable and "
+                + "run: ip link show \(link.name)"
         case nil:
             guard hasHadAddress else { return nil }
             linkProblem =
-                "this host no longer has the address \(address), at which the other nodes reach it; restore it, or restart "
+                "this node no longer has its advertised IP address \(address); restore it, or restart "
                 + "the daemon with another --advertise-addr"
         }
         if link != nil { hasHadAddress = true }
         return link
     }
 
-    /// Whether the other nodes do not reach this host, for a reason that it knows.
+    /// Whether this node knows that it is unreachable, because its link is down or it has lost its advertised address.
     var isCutOff: Bool {
         get async {
             guard let address = settings.address else { return false }
@@ -94,7 +95,7 @@ extension NodeNetwork {
         }
     }
 
-    /// Runs a part of the overlay's work; its error is this node's problem until the next success.
+    /// Runs an overlay operation. An error is reported as a node problem until the next success.
     private func noting<Result>(_ body: () async throws -> Result) async throws -> Result {
         do {
             return try await body()
@@ -104,20 +105,20 @@ extension NodeNetwork {
         }
     }
 
-    /// - Parameter link: Largest packet of the interface that leads to the other nodes.
+    /// - Parameter link: The MTU of the interface that leads to the other nodes.
     private func apply(_ plan: OverlayPlan, link: UInt32?) async throws {
         let before = Set(outcome.routes)
         try await noting {
             outcome = try await host.apply(plan, after: appliedPlan)
             appliedPlan = plan
             overlayProblem = nil
-            // Without a tunnel the link itself is the limit, where it carries less than Ethernet.
+            // Without a tunnel, use the link's MTU if it is smaller than Ethernet's.
             let small = link.flatMap { $0 < Self.ordinaryMTU ? $0 : nil }
             try await host.setMTU(outcome.mtu ?? small, isRenewed: outcome.hadTunnel)
         }
         for route in outcome.routes where !before.contains(route) {
             guard let problem = route.problem else { continue }
-            logger.error("route not usable", metadata: ["to": "\(route.destination)", "reason": "\(problem)"])
+            logger.error("cannot use a route", metadata: ["to": "\(route.destination)", "reason": "\(problem)"])
         }
     }
 }

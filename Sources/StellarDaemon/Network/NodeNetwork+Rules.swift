@@ -2,9 +2,9 @@ import StellarCore
 import StellarNet
 import StellarState
 
-/// What the firewall has to know of the other nodes.
+/// The firewall rules that depend on the other nodes.
 extension NodeNetwork {
-    /// Needs no routes, and no subnet.
+    /// Updates the firewall rules. This works before the node has a subnet or routes.
     func applyRules() async throws {
         let claims = SubnetTable(storedClaims).standing.filter { $0.node != settings.node }
         var guards = NodeGuards(own: settings.guarded, otherSubnets: claims.map(\.subnet), foreign: foreign)
@@ -18,11 +18,11 @@ extension NodeNetwork {
         try await host.setRules(reachable: appliedPlan?.routes.map(\.destination) ?? claimed, guards: guards)
     }
 
-    /// Where the other nodes have their APIs and their gossip.
+    /// Returns the addresses and the API and gossip ports of the other nodes.
     ///
     /// - Parameters:
-    ///   - stored: Nodes that count also while gossip does not know them, as after a start.
-    ///   - own: Its ports are taken for theirs then.
+    ///   - stored: Nodes to include even if gossip does not know them yet, such as after a restart.
+    ///   - own: This node. Its ports are assumed for nodes that gossip does not know.
     private func otherNodes(_ stored: [String], like own: GuardedHost) async -> [GuardedHost] {
         let members = await gossip.members()
         let absent = Set(stored).subtracting(members.map(\.name)).compactMap { store.network(of: $0) }.map {

@@ -6,16 +6,16 @@ import StellarStorage
 import StellarStore
 import StellarSystem
 
-/// The node's own subnet: its claim, its use on the host, and the move of the containers.
+/// Claims this node's subnet, configures it on the host, and moves containers to it.
 extension NodeNetwork {
-    /// The subnet that containers may start on; nil where they may not.
+    /// The subnet that containers may start on; nil if none is confirmed and configured yet.
     var usableSubnet: IPv4Subnet? {
         if case .held(let subnet) = claims.standing, subnet == move.hostSubnet { subnet } else { nil }
     }
 
-    /// The subnet that containers may start on. Waits ``subnetTimeout`` at most while the claim is confirmed.
+    /// Returns the subnet that containers may start on, waiting up to ``subnetTimeout`` for the claim to be confirmed.
     ///
-    /// - Throws: ``SubnetError`` Unavailable with the reason.
+    /// - Throws: ``SubnetError`` with `unavailable` if the wait times out.
     @discardableResult
     func confirmedSubnet() async throws -> IPv4Subnet {
         if let usableSubnet { return usableSubnet }
@@ -33,36 +33,37 @@ extension NodeNetwork {
         throw SubnetError(.unavailable, whyUnconfirmed)
     }
 
-    /// Why containers may not start, and what to do about it.
+    /// Explains to the user why containers cannot start yet, and what to do.
     var whyUnconfirmed: String {
         let node = settings.node
         return switch claims.standing {
         case .unclaimed:
-            "node \(node) has no subnet yet: it waits for its peers; try again in a moment, or see sctl cluster peers"
+            "node \(node) has no subnet yet because it is waiting for its peers; "
+                + "try again in a moment, or see sctl cluster peers"
         case .confirming(let subnet):
-            "subnet \(subnet) of node \(node) is not confirmed yet: not all live nodes have its claim; "
+            "subnet \(subnet) of node \(node) is not confirmed yet: the claim has not reached all live nodes; "
                 + "try again in a moment"
         case .disputed(let subnet, let holder):
             "subnet \(subnet) of node \(node) is disputed: node \(holder) has an older claim; "
                 + "try again when node \(node) has another subnet"
         case .exhausted(let reason): reason
         case .held(let subnet):
-            "subnet \(subnet) of node \(node) is not in use on its host yet: \(host.problem ?? "try again in a moment")"
+            "subnet \(subnet) of node \(node) is not configured yet: \(host.problem ?? "try again in a moment")"
         }
     }
 
-    /// The claims of all nodes, as the store has them.
+    /// The claims of all nodes, from the store.
     var storedClaims: [SubnetClaim] { store.subnetClaims }
 
-    /// Waits for acknowledgements, and calls the nodes that have not acknowledged the claim: most do by themselves, at once, in
-    /// a datagram, which may be lost.
+    /// Waits for acknowledgements of the claim, and calls the nodes that have not sent one. Nodes normally acknowledge
+    /// immediately, but the datagram may be lost.
     func collectAcknowledgements() async {
         guard let stamp = claims.unconfirmedStamp else { return }
         let convergence = await store.waitConverged(StoreStamp(rawValue: stamp), within: Self.acknowledgeTimeout)
         for other in convergence where other.state == .reached { claims.acknowledge(stamp, by: other.node) }
     }
 
-    /// Runs the machine, writes the claim that it wants, and keeps the confirmed one on this node's disk.
+    /// Runs the claim state machine, writes any new claim to the store, and saves a confirmed claim to disk.
     func evaluateClaim() async throws {
         let others = await gossip.members().filter { member in
             // A member that announces no API is not a node, and acknowledges nothing.
@@ -76,7 +77,8 @@ extension NodeNetwork {
                 claims: storedClaims,
                 others: Set(others.map(\.name)),
                 seen: store.seen().mapValues(\.rawValue),
-                // Gossip knows other nodes before the store has their claims, and a claim of a taken subnet would be in vain.
+                // Gossip discovers nodes before the store has their claims. Claiming earlier could pick a subnet that
+                // is in use.
                 hasSynced: store.hasExchanged,
                 expectsOthers: expectsOthers,
                 foreign: foreign.map(\.subnet)
@@ -99,7 +101,7 @@ extension NodeNetwork {
         foreign = found
         guard !found.isEmpty else { return }
         logger.warning(
-            "the host uses parts of the cluster's network itself; containers get no addresses of them",
+            "host networks overlap the cluster network; containers will not get addresses in those ranges",
             metadata: [
                 "network": "\(settings.network)",
                 "parts": "\(found.map(\.description).joined(separator: ", "))",
@@ -107,7 +109,7 @@ extension NodeNetwork {
         )
     }
 
-    /// A claim is written once and evaluated again; more than this is a fault elsewhere.
+    /// A safety limit. Normally a claim is written once and evaluated once more.
     private static let maximumEvaluations = 3
 
     private func logStanding() {
@@ -123,7 +125,7 @@ extension NodeNetwork {
         }
     }
 
-    /// Gives the subnet to everything on this host: addresses, bridge and firewall, `resolv.conf`, nameserver.
+    /// Configures the subnet on this host: the IP allocator, bridge, firewall, `resolv.conf` and nameserver.
     func useOnHost(_ subnet: IPv4Subnet) async throws {
         guard subnet != move.hostSubnet, let gateway = subnet.gateway else { return }
         let droppedAddresses = try await addresses.use(subnet)
@@ -131,13 +133,14 @@ extension NodeNetwork {
         do {
             try await host.use(subnet)
         } catch let error as NetworkError {
-            // Each create that needs a network retries and reports it; loopback-only containers work.
+            // Creating a container with a network retries this and reports the error. Loopback-only containers still
+            // work.
             failure = error
         }
         try await files.setNameserver(gateway)
         await host.serveNames(on: subnet)
         if move.hostUses(subnet, droppedAddresses: droppedAddresses) {
-            logger.notice("containers move to another subnet", metadata: ["subnet": "\(subnet)"])
+            logger.notice("moving containers to another subnet", metadata: ["subnet": "\(subnet)"])
         }
         if let failure { throw failure }
     }

@@ -6,38 +6,38 @@ import StellarStorage
 import StellarStore
 import StellarSystem
 
-/// This node's part in the cluster's network: claims a subnet (``SubnetClaims``), gives it to everything on the host, moves
-/// the containers when it changes (``SubnetMove``), and keeps the routes to the other nodes' containers (``OverlayPlan``).
+/// Manages this node's networking. It claims a subnet (``SubnetClaims``), configures it on the host, moves the
+/// containers if it changes (``SubnetMove``), and maintains the routes to other nodes' containers (``OverlayPlan``).
 ///
-/// It reconciles whenever claims or other nodes' statuses change in the store, again and again while containers may not start,
-/// and every ``Settings/repairPeriod``, which restores what was removed on the host.
+/// It reconciles whenever a claim or a node's status changes in the store, continuously while the subnet is
+/// unconfirmed, and every ``Settings/repairPeriod`` to restore anything that was removed from the host.
 actor NodeNetwork {
-    /// What the configuration says.
+    /// The network settings from the daemon's configuration.
     struct Settings: Sendable {
         var node: String
-        /// The cluster's network, which is cut into one subnet per node.
+        /// The cluster network, which is divided into one subnet per node.
         var network: IPv4Subnet
-        /// Where the other nodes reach this host; nil where that is no IPv4 address.
+        /// This node's advertised IP address; nil if it is not an IPv4 address.
         var address: IPv4Address?
         var overlay: OverlayMode
-        /// This node's ports that containers may not use; nil allows them all ports of nodes.
+        /// This node's ports that containers may not connect to; nil lets containers reach every port of every node.
         var guarded: GuardedHost?
         /// Whether containers may reach the cloud's metadata service.
         var allowsMetadata = false
         /// Whether peers are configured.
         var hasPeers: Bool
-        /// How often it repairs the host: what was removed there is missing for this long at most. A repair costs some
-        /// milliseconds of CPU.
+        /// The interval between repairs of the host's network configuration. Each repair costs a few milliseconds of
+        /// CPU time.
         var repairPeriod = Duration.seconds(30)
     }
 
-    /// How often it evaluates its claim while containers may not start: other nodes' watermarks change without a change in
-    /// the store.
+    /// The interval for evaluating an unconfirmed claim. Polling is needed because other nodes' watermarks advance
+    /// without a store change.
     static let confirmPeriod = Duration.milliseconds(250)
-    /// How long it waits for acknowledgements of its claim, and calls the nodes that have not acknowledged it.
+    /// The timeout for collecting acknowledgements of a claim.
     static let acknowledgeTimeout = Duration.seconds(1)
-    /// How long a create waits for the subnet. A claim is confirmed within ``SubnetClaims/searchLimit`` and
-    /// ``SubnetClaims/confirmLimit``, and most often in a second.
+    /// How long creating a container waits for the subnet. A claim is usually confirmed in a second, and at most within
+    /// ``SubnetClaims/searchLimit`` plus ``SubnetClaims/confirmLimit``.
     static let subnetTimeout = Duration.seconds(25)
 
     let settings: Settings
@@ -53,7 +53,7 @@ actor NodeNetwork {
     private let turn = KeyedLock<Int>()
 
     var claims: SubnetClaims
-    /// The confirmed claim that the disk has.
+    /// The confirmed claim that is saved on disk.
     var storedClaim: SubnetClaim?
     /// Whether this node has configured or remembered peers.
     private(set) var expectsOthers = false
@@ -62,22 +62,22 @@ actor NodeNetwork {
     var moveContainers: (@Sendable () async throws -> Void)?
 
     var outcome = Overlay.Outcome()
-    /// What the host has since this daemon started.
+    /// The plan that this daemon last applied to the host.
     var appliedPlan: OverlayPlan?
     var overlayProblem: String?
-    /// Why the other nodes do not reach this host.
+    /// The reason other nodes cannot reach this one; nil if the link is fine.
     var linkProblem: String?
-    /// The host had the announced address since the daemon started.
+    /// Whether the host has had the advertised address at any time since the daemon started.
     var hasHadAddress = false
-    /// The parts of the cluster's network that the host uses itself.
+    /// The host's own networks that overlap the cluster network.
     var foreign: [ForeignNetwork] = []
-    /// Why nodes with another overlay are not reached.
+    /// One message for each node that is unreachable because its overlay settings differ.
     var mismatches: [String] = []
 
-    /// Callers of ``confirmedSubnet()`` that wait.
+    /// The callers that are waiting in ``confirmedSubnet()``.
     var waiters: [UInt64: Alarm] = [:]
     var nextWaiter: UInt64 = 0
-    /// Signals that containers may not start, for now.
+    /// Signals that the subnet is unconfirmed, so containers cannot start.
     private let (unconfirmed, unconfirmedSignal) = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
     private var loggedReasons: Set<String> = []
 
@@ -106,13 +106,13 @@ actor NodeNetwork {
         return { clock.now - start }
     }
 
-    /// Sets what moves the containers to another subnet. Call it once, before ``load()``.
+    /// Sets the handler that moves containers to a new subnet. Call this once, before ``load()``.
     func onSubnetChange(_ body: @escaping @Sendable () async throws -> Void) { moveContainers = body }
 
-    /// Reads what an earlier run stored, and reconciles once: a confirmed subnet, or that of a node without peers, is in use
-    /// when it returns.
+    /// Loads the saved state and reconciles once. If the saved subnet was confirmed, or the node has no peers, the
+    /// subnet is in use when this returns.
     ///
-    /// - Throws: `StorageError`, `StoreError`. An error of the host is logged, and retried by ``run()``.
+    /// - Throws: `StorageError`, `StoreError`. Errors from configuring the host are logged, and retried by ``run()``.
     func load() async throws {
         let peers = await gossip.peers()
         expectsOthers = settings.hasPeers || !peers.isEmpty
@@ -153,23 +153,23 @@ actor NodeNetwork {
         }
     }
 
-    /// When many nodes join at once, each would have all others rewrite their firewalls, and call all others for their
-    /// acknowledgements. So a node waits this long for more changes, and for datagrams.
+    /// The delay for batching changes and waiting for acknowledgements. Without it, when many nodes join at once, every
+    /// node would rewrite its firewall and call all others once per join.
     private var pause: Duration {
         get async {
             min(Self.pausePerNode * max(await gossip.members().count - Self.smallCluster, 0), Self.maximumPause)
         }
     }
 
-    /// Nodes that need no pause.
+    /// Clusters up to this size need no delay.
     private static let smallCluster = 8
-    /// About the time of one change of the firewall.
+    /// Roughly the duration of one firewall update.
     private static let pausePerNode = Duration.milliseconds(50)
-    /// A new node's containers need about as long to start.
+    /// Roughly the time that a new node's containers need to start.
     private static let maximumPause = Duration.seconds(3)
 
-    /// Reconciles again and again while containers may not start: before the first claim is held, and while another node has
-    /// an older claim of the subnet.
+    /// Reconciles repeatedly while the subnet is unconfirmed: before the first claim is held, and while another node
+    /// has an older claim.
     private func reconcileUntilConfirmed() async {
         for await _ in unconfirmed {
             while usableSubnet == nil {
@@ -184,7 +184,7 @@ actor NodeNetwork {
         }
     }
 
-    /// Limits the CPU time spent if another program keeps deleting the routes.
+    /// Limits the CPU time spent if another process keeps deleting the routes.
     private static let restorePause = Duration.milliseconds(200)
 
     private func restoreOverlay(after losses: AsyncStream<Void>) async {
@@ -205,12 +205,13 @@ actor NodeNetwork {
         await logFailure { try await self.turn.withUncancelledLock(0) { try await self.reconcileInTurn() } }
     }
 
-    /// The order matters: the host changes before the containers, and the routes lead to what the host has.
+    /// The order matters: the host is configured before the containers move, and the routes must match the host's
+    /// subnet.
     private func reconcileInTurn() async throws {
         defer { signalStanding() }
         do {
             try await evaluateClaim()
-            // Containers are kept out from the host's first rules on, and whatever fails.
+            // Apply the guard rules first, so that they are in place even if a later step fails.
             if appliedPlan == nil { try await applyRules() }
             if case .held(let subnet) = claims.standing { try await useOnHost(subnet) }
             try await moveContainersIfDue()

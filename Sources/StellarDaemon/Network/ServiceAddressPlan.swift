@@ -15,10 +15,10 @@ struct ServiceAddressPlan {
         var isStopped: Bool
     }
 
-    /// When each service without a serving replica begins to refuse connections.
+    /// The time at which each service without a serving replica starts to refuse connections.
     private var deadlines: [String: ContinuousClock.Instant] = [:]
 
-    /// - Parameter services: By `app.service`.
+    /// - Parameter services: The services, keyed by `app.service`.
     /// - Returns: The forwards in the order of their addresses, and when to call this again if nothing changes.
     mutating func update(
         _ services: [String: Entry],

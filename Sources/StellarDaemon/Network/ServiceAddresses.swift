@@ -124,7 +124,7 @@ actor ServiceAddresses {
         return resolvers
     }
 
-    /// By app, the service that each alias names. During a rollout, the old revision's aliases keep working.
+    /// Maps each app's aliases to service names. During a rollout, the old revision's aliases keep working.
     private func aliases() -> [String: [String: String]] {
         var aliases: [String: [String: String]] = [:]
         for (app, desired) in cache.current.apps {

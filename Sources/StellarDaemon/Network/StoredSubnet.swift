@@ -2,12 +2,12 @@ import StellarCore
 import StellarNet
 import StellarStorage
 
-/// The bucket of this node's disk that is not replicated.
+/// The node-local bucket, which is not replicated.
 private let localBucket = "stellar.v1.local"
 
-/// The confirmed claim on this node's disk: after a restart containers need not wait for other nodes.
+/// Persists the confirmed claim, so that containers can start after a restart without waiting for other nodes.
 enum StoredClaim {
-    // The name is from the first versions, and stays for their databases.
+    // Do not rename the key: existing databases use it.
     private static let key = "settled-subnet"
 
     static func read(_ connection: Connection) throws -> SubnetClaim? {
@@ -26,7 +26,7 @@ enum StoredClaim {
     }
 }
 
-/// The subnet that this node's containers are on, on its disk; see ``SubnetMove``.
+/// Persists the subnet that this node's containers are using; see ``SubnetMove``.
 enum ContainerSubnet {
     private static let key = "placed-subnet"
 

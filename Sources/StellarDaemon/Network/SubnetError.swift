@@ -1,6 +1,6 @@
 import StellarState
 
-/// Why a node has no subnet for containers, or not the requested one.
+/// An error from looking up a node's subnet or changing routes.
 struct SubnetError: DomainError {
     var code: ErrorCode
     var message: String

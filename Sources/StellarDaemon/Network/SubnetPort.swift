@@ -1,61 +1,63 @@
 import StellarCore
 import StellarNet
 
-/// What ``NodeNetwork`` needs of the host: all that follows from the node's subnet, and the routes to other nodes' subnets.
-/// ``HostSubnet`` is its adapter.
+/// The host operations that ``NodeNetwork`` needs to configure the node's subnet and the routes to other nodes.
+/// ``HostSubnet`` implements it.
 ///
-/// Every call is safe to repeat.
+/// All methods are idempotent.
 protocol SubnetPort: Sendable {
-    /// Why the host is not ready for containers, after the last attempt; nil when it is.
+    /// The error from the last attempt to configure the host; nil if the host is ready for containers.
     var problem: String? { get }
     /// Sets up the bridge, the gateway's address and the firewall.
     ///
     /// - Throws: `NetworkError`.
     func use(_ subnet: IPv4Subnet) async throws
-    /// Restores what was removed of it.
+    /// Restores any part of that configuration that has been removed.
     ///
     /// - Throws: `NetworkError`.
     func repair() async throws
-    /// The interface that the address is on; nil if it is on none.
+    /// Returns the interface that has this address, or nil if there is none.
     ///
     /// - Throws: `NetworkError`.
     func link(at address: IPv4Address) async throws -> HostLink?
-    /// The parts of the cluster's network that the host uses itself.
+    /// Returns the host's own networks that overlap the cluster network.
     ///
     /// - Throws: `NetworkError`.
     func foreignNetworks() async throws -> [ForeignNetwork]
-    /// Sets the subnets that containers reach without masquerade, and the ports of nodes that they may not use.
+    /// Sets the subnets that containers reach without masquerading, and the node ports that containers may not connect
+    /// to.
     ///
     /// - Throws: `NetworkError`.
     func setRules(reachable: [IPv4Subnet], guards: NodeGuards) async throws
-    /// This host's public key for encrypted tunnels.
+    /// Returns this node's WireGuard public key.
     ///
     /// - Throws: `NetworkError`.
     func overlayKey() async throws -> WireGuardKey
-    /// Applies routes, device and neighbours.
+    /// Configures the overlay's device, routes and neighbour entries.
     ///
     /// - Parameter earlier: the plan that was applied before.
     /// - Throws: `NetworkError`.
     func apply(_ plan: OverlayPlan, after earlier: OverlayPlan?) async throws -> Overlay.Outcome
     /// Signals when the overlay's device or routes may need to be restored.
     func overlayLosses() -> AsyncStream<Void>
-    /// Sets the largest packet of the bridge and of all containers, in bytes; nil leaves it to the kernel.
+    /// Sets the MTU of the bridge and all containers, in bytes; nil uses the kernel's default.
     ///
-    /// - Parameter isRenewed: interfaces changed since the last call, so they are set even if `mtu` is the same.
+    /// - Parameter isRenewed: Whether interfaces have changed since the last call. If so, the MTU is set even if it is
+    ///   unchanged.
     func setMTU(_ mtu: UInt32?, isRenewed: Bool) async throws
-    /// Serves names on the subnet's gateway, and on no other address.
+    /// Serves DNS on the subnet's gateway address only.
     func serveNames(on subnet: IPv4Subnet) async
-    /// Serves names, and restores what other programs remove of the firewall's rules, until cancelled.
+    /// Serves DNS and restores firewall rules that other processes remove, until cancelled.
     func run() async
 }
 
-/// An interface of the host.
+/// A network interface of the host.
 struct HostLink: Sendable, Hashable {
     var name: String
-    /// Largest packet, in bytes.
+    /// The MTU, in bytes.
     var mtu: UInt32
-    /// It is up, and its cable is plugged in.
+    /// Whether the interface is up and has a carrier.
     var isConnected: Bool
-    /// What this host reaches there without a router.
+    /// The directly connected network.
     var subnet: IPv4Subnet?
 }

@@ -4,7 +4,7 @@ import StellarNet
 
 /// A client for the parts of Caddy's admin API that the `caddy` command does not cover.
 struct CaddyAdmin: Sendable {
-    /// Of a response: some 80 bytes for each replica with requests.
+    /// The maximum response size. Each upstream takes about 80 bytes.
     private static let maximumBytes = 4 << 20
     private static let limit = Duration.seconds(2)
 
@@ -36,7 +36,8 @@ struct CaddyAdmin: Sendable {
     }
 
     private func get(_ resource: String) async throws -> JSONNode {
-        // One of HTTP/1.0 has its end at that of the connection. The host is empty: Caddy takes no other one on a unix socket.
+        // With HTTP/1.0, the response ends when the connection closes. Caddy requires an empty Host header on a Unix
+        // socket.
         let response = try await HTTPExchange.response(
             to: "GET \(resource) HTTP/1.0\r\nHost:\r\n\r\n",
             at: SocketAddress(unixDomainSocketPath: path),

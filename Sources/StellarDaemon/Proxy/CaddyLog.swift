@@ -2,27 +2,27 @@ import Glibc
 import StellarCore
 import StellarSystem
 
-/// Caddy's log: a line of JSON for each entry, from warnings on.
+/// Reads Caddy's log, which has one line of JSON for each warning or error.
 struct CaddyLog: Sendable {
     struct Entry: Sendable, Hashable {
         /// Seconds since 1970.
         var time: Int64
         var isError: Bool
-        /// The part of Caddy: `tls.obtain`.
+        /// The Caddy logger's name, such as `tls.obtain`.
         var part: String
         var message: String
         var error: String
-        /// The host that it is about, if it is about a certificate.
+        /// The host name, if the entry is about a certificate.
         var host: String
     }
 
-    /// As much of the end as some dozen entries take.
+    /// How much of the end of the file to read. This is enough for a few dozen entries.
     private static let maximumBytes = 64 << 10
 
     static let file = "caddy.log"
 
     private let directory: String
-    /// The latest entry that ``news()`` has seen, and the file's size then; nil before its first call.
+    /// The last entry and file size that ``news()`` saw; nil before the first call.
     private var last: Entry?
     private var size: off_t?
 
@@ -36,13 +36,14 @@ struct CaddyLog: Sendable {
         return (bytes ?? []).split(separator: UInt8(ascii: "\n")).compactMap { Entry(Array($0)) }
     }
 
-    /// Errors since the last call, without those of single requests, which strangers can cause; none at the first call.
+    /// Returns the errors logged since the previous call, and nothing on the first call. Per-request errors are
+    /// omitted, because any client can cause them.
     mutating func news() -> [Entry] {
         var status = stat()
         let present = stat("\(directory)/\(Self.file)", &status) == 0 ? status.st_size : 0
         guard present != size else { return [] }
         let (all, isFirst) = (entries(), size == nil)
-        // After a roll of the file its end is elsewhere, and all of it is new.
+        // If the log was rotated, the last entry is not found and every entry is new.
         let new = all[(all.lastIndex { $0 == last }.map { $0 + 1 } ?? 0)...]
         (last, size) = (all.last ?? last, present)
         return isFirst ? [] : new.filter { $0.isError && !"\($0.part).".hasPrefix("http.") }

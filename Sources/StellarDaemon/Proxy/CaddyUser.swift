@@ -23,7 +23,7 @@ struct CaddyUser: Sendable {
     /// `<StateDir>/proxy`.
     var stateDirectory: String
 
-    var environment: [String: String] { ["PATH": ProxyParts.searchPath, "HOME": "\(Self.dataPath)/home"] }
+    var environment: [String: String] { ["PATH": ProxyProcesses.searchPath, "HOME": "\(Self.dataPath)/home"] }
 
     /// Returns the arguments for `/bin/sh` that run `command` as this user. See setpriv(1).
     func shellArguments(running command: [String]) -> [String] {

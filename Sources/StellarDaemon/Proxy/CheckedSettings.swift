@@ -8,9 +8,9 @@ import StellarState
 struct CheckedSettings: Sendable {
     /// The settings that Caddy accepts.
     private(set) var apps = CaddyConfiguration.Apps()
-    /// Why a certificate cannot be used.
+    /// The error for each unusable certificate.
     private(set) var unusable: [Endpoint.HTTP.Certificate: String] = [:]
-    /// Why an app's settings were left out, by app name.
+    /// The error for each app whose settings were left out, keyed by app name.
     private(set) var rejected: [String: String] = [:]
 
     // Caddy is asked only about values that have changed.
@@ -29,7 +29,7 @@ struct CheckedSettings: Sendable {
     func checking(
         _ routes: ProxyRoutes,
         base: CaddyConfiguration,
-        caddy: CaddyProgram,
+        caddy: CaddyBinary,
         storage: CaddyStorage,
         newest: String? = nil
     ) async -> CheckedSettings {
@@ -59,7 +59,7 @@ struct CheckedSettings: Sendable {
             if converted == nil { converted = await Self.convert(lines, with: caddy) }
             result.directives[lines] = converted
             if case .failure(let error) = converted {
-                invalid[route.app] = "the directives of \(place): \(error.message)"
+                invalid[route.app] = "invalid directives for \(place): \(error.message)"
             }
         }
         let converted = result.directives.compactMapValues { try? $0.get() }
@@ -80,7 +80,7 @@ struct CheckedSettings: Sendable {
         return result
     }
 
-    private static func convert(_ lines: [String], with caddy: CaddyProgram) async -> Result<JSONNode, DiskError>? {
+    private static func convert(_ lines: [String], with caddy: CaddyBinary) async -> Result<JSONNode, DiskError>? {
         do {
             return .success(try await caddy.routes(of: lines))
         } catch let error as DiskError where error.code == .invalidArgument {
@@ -94,7 +94,7 @@ struct CheckedSettings: Sendable {
     private static func findRejected(
         among apps: [String],
         base: CaddyConfiguration,
-        caddy: CaddyProgram,
+        caddy: CaddyBinary,
         settings: (_ without: Set<String>) -> CaddyConfiguration.Apps
     ) async throws -> [String: String] {
         var excluded = Set(apps)
@@ -131,7 +131,7 @@ struct CheckedSettings: Sendable {
     /// Describes the settings of these routes that are not in effect, one line each.
     func problems(of routes: ProxyRoutes) -> [String] {
         let apps = routes.apps.compactMap { app in
-            rejected[app].map { "app \(app) answers 503, because caddy rejects its proxy settings: \($0)" }
+            rejected[app].map { "app \(app) responds with 503 because caddy rejects its proxy settings: \($0)" }
         }
         let certificates = routes.certificates.sorted { $0.key < $1.key }.compactMap { host, source in
             unusable[source].map { "\(host) has no certificate: \($0)" }

@@ -4,30 +4,30 @@ import StellarNet
 import StellarState
 import StellarSystem
 
-/// This node's published ports: has the firewall lead them to the replicas that take requests.
+/// Manages this node's published ports, which the firewall forwards to serving replicas.
 ///
-/// A port that a program of the host has stays with that program, until it ends.
+/// A port that a host process is using is not published until that process releases it.
 actor NodePorts {
-    /// How often to try again what failed, and to look whether a program has ended that has a port.
+    /// The interval for retrying failures and checking whether a conflicting port has been released.
     private static let period = Duration.seconds(5)
 
     private let node: String
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
-    /// Publishes the ports on the host, and no others.
+    /// Replaces the host's port forwards.
     private let publish: @Sendable ([PortForward]) async throws -> Void
-    /// The program of this host that has a port.
+    /// Returns the host process that is using a port.
     private let holder: @Sendable (PublishedPort) -> String?
     private let controller: Controller
     private let logger: Logger
     private let turn = KeyedLock<Int>()
 
-    /// The records that the last update saw, and their services with ports.
+    /// The app versions from the last update, and the services that publish ports.
     private var basis: (versions: [String: AppVersion], services: Set<String>)?
-    /// nil until the host has them.
+    /// The forwards in the firewall; nil until they have been applied.
     private var published: [PortForward]?
     private var failure: String?
-    /// Why this node does not have a port.
+    /// The ports that are not published on this node, with the reason for each.
     private(set) var taken: [PublishedPort: String] = [:]
 
     init(
@@ -44,10 +44,10 @@ actor NodePorts {
         (self.publish, self.holder, self.logger) = (publish, holder, logger)
     }
 
-    /// What is wrong, in words.
+    /// Descriptions of the current problems.
     var problems: [String] {
-        taken.map { "port \($0.key) is not published here: \($0.value)" }.sorted()
-            + (failure.map { ["published ports may lead to the wrong containers: \($0)"] } ?? [])
+        taken.map { "port \($0.key) is not published on this node: \($0.value)" }.sorted()
+            + (failure.map { ["published ports may forward to the wrong containers: \($0)"] } ?? [])
     }
 
     /// All published ports of the cluster, with the number of replicas behind them.
@@ -56,7 +56,7 @@ actor NodePorts {
         return PortTable(cache.current.apps.values).entries.map { ($0, serving[$0.service]?.count ?? 0) }
     }
 
-    /// Follows apps and replicas until cancelled. The ports stay.
+    /// Watches apps and replicas until cancelled. The ports stay published afterwards.
     func run() async {
         await controller.run(on: [cache.changes(), directory.news()]) { await follow() }
     }
@@ -64,7 +64,7 @@ actor NodePorts {
     /// Nothing signals that the firewall works again or that another process has released a port.
     private var needsRetry: Bool { failure != nil || !taken.isEmpty }
 
-    /// A replica without ports changes nothing.
+    /// Applies a change of apps or replicas, ignoring replicas that publish no ports.
     private func follow() async {
         let changed = directory.takeChanges(for: .ports)
         if !needsRetry, let basis, basis.versions == cache.current.versions, basis.services.isDisjoint(with: changed) {
@@ -73,7 +73,7 @@ actor NodePorts {
         await update()
     }
 
-    /// Returns when the host's ports lead to the replicas that take requests now.
+    /// Updates the firewall to forward to the replicas that are serving now.
     func update() async {
         await turn.withUncancelledLock(0) { await self.updateInTurn() }
         if needsRetry { controller.wake(after: Self.period) }
@@ -88,14 +88,14 @@ actor NodePorts {
         var wanted: [PortForward] = []
         var taken: [PublishedPort: String] = [:]
         for (entry, holder) in table.refused where entry.mode == .mesh || entry.nodes.contains(node) {
-            taken[entry.port] = "\(holder) has it, and not \(entry.service)"
+            taken[entry.port] = "it is in use by \(holder), so \(entry.service) cannot use it"
         }
         if !table.entries.isEmpty {
             let present = Set(published?.map(\.port) ?? [])
             let (all, own) = (directory.serving(services), directory.serving(services, on: node))
             for (_, forward) in table.forwards(on: node, all: all, own: own) {
                 if !present.contains(forward.port), let program = holder(forward.port) {
-                    taken[forward.port] = "\(program) has it; stop it, or publish another port"
+                    taken[forward.port] = "it is in use by \(program); stop that process, or publish another port"
                 } else {
                     wanted.append(forward)
                 }

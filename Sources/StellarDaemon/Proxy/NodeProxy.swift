@@ -36,7 +36,7 @@ actor NodeProxy {
     private static let refusalPause = Duration.seconds(30)
 
     nonisolated let settings: Settings
-    nonisolated let parts: ProxyParts
+    nonisolated let parts: ProxyProcesses
     private let cache: LiveAppCache
     private let directory: ServiceDirectory
     private let certificates: SharedCertificates
@@ -48,7 +48,7 @@ actor NodeProxy {
     /// The app versions that ``routes`` was built from; nil while the routes or their files are out of date.
     private var basis: [String: AppVersion]?
     private var files: ProxyFiles
-    /// Why ``files`` could not be written.
+    /// The error from the last attempt to write ``files``.
     private var unwritten: String?
     /// The apps' settings in the running Caddy; nil if it is not running.
     private var loaded: CaddyConfiguration.Apps?
@@ -69,11 +69,11 @@ actor NodeProxy {
     private(set) var status = Status.unused
     private var backoff = CaddyBackoff()
     /// The installed Caddy, and the change time of its binary when it was inspected.
-    private var installed: (caddy: CaddyProgram, changed: [Int])?
+    private var installed: (caddy: CaddyBinary, changed: [Int])?
 
     init(
         _ settings: Settings,
-        parts: ProxyParts,
+        parts: ProxyProcesses,
         cache: LiveAppCache,
         directory: ServiceDirectory,
         certificates: SharedCertificates,
@@ -137,7 +137,7 @@ actor NodeProxy {
         }
     }
 
-    /// The certificates of hosts with HTTPS, and those that people added, by name.
+    /// Returns the certificates of HTTPS host names and the uploaded certificates, sorted by name.
     func listCertificates() -> [HostCertificate] {
         let used = HostCertificate.list(routes, unusable: checked.unusable, in: parts.dataDirectory)
         let names = Set(used.map(\.host))
@@ -209,7 +209,7 @@ actor NodeProxy {
         if await !updates.withUncancelledLock(0, { self.writeReplicas() }) { await update() }
     }
 
-    /// - Returns: false if more than replicas changed, or it cannot write.
+    /// - Returns: false if anything other than replicas changed, or if the write failed.
     private func writeReplicas() -> Bool {
         guard basis == cache.current.versions, refused == nil else { return false }
         let changed = routes.update(directory.takeChanges(for: .routes)) { [directory] in directory.serving($0) }
@@ -225,7 +225,7 @@ actor NodeProxy {
         if loaded != nil { await loadIfNew() }
     }
 
-    /// - Returns: false if there is nothing to serve, or it cannot write.
+    /// - Returns: false if there is nothing to serve, or if the write failed.
     private func writeNewest() async -> Bool {
         let current = cache.current
         let apps = current.apps.values
@@ -261,7 +261,7 @@ actor NodeProxy {
         throw DiskError(.invalidArgument, "caddy rejects the proxy settings of \(app.name): \(reason)")
     }
 
-    /// Says how an app would get the requests for the dashboard's host name; nil if it would not.
+    /// Describes how an app conflicts with the dashboard's host name; nil if it does not.
     nonisolated func conflict(of app: App, withDashboardAt host: String) -> String? {
         if app.services.flatMap(\.endpoints).contains(where: { $0.host?.lowercased() == host }) {
             return "the app \(app.name) uses the host name \(host)"
@@ -305,14 +305,14 @@ actor NodeProxy {
         } catch {
             let reason = Cause(of: error).message
             if unwritten != reason {
-                logger.error("cannot write down for the proxy where replicas are", metadata: ["reason": "\(reason)"])
+                logger.error("cannot write the proxy's list of replicas", metadata: ["reason": "\(reason)"])
             }
             unwritten = reason
             return false
         }
     }
 
-    // MARK: Certificates of all nodes
+    // MARK: Shared certificates
 
     private func shareCertificates() async {
         guard !routes.routes.isEmpty, await certificates.synchronize(), let caddy = parts.running(.caddy) else {
@@ -322,7 +322,7 @@ actor NodeProxy {
         await stop(caddy, reason: "it is restarting to use the cluster's CA for private names")
     }
 
-    /// Adds, replaces or deletes a person's certificate, for all nodes.
+    /// Adds, replaces or deletes an uploaded certificate on all nodes.
     ///
     /// - Parameter text: the chain and its key, in PEM; nil deletes it.
     func setCertificate(_ text: String?, for host: String) async throws {
@@ -331,21 +331,21 @@ actor NodeProxy {
         await update()
     }
 
-    private func installedCaddy() async throws -> CaddyProgram {
+    private func installedCaddy() async throws -> CaddyBinary {
         var file = stat()
         guard let path = parts.caddyPath(), stat(path, &file) == 0 else {
-            throw DiskError(.failedPrecondition, "this host has no caddy; install it: apt install caddy")
+            throw DiskError(.failedPrecondition, "caddy is not installed on this node; install it: apt install caddy")
         }
         let changed = [file.st_ctim.tv_sec, file.st_ctim.tv_nsec]
         if let installed, installed.caddy.path == path, installed.changed == changed { return installed.caddy }
-        let caddy = try await CaddyProgram(path: path, user: parts.user)
+        let caddy = try await CaddyBinary(path: path, user: parts.user)
         // Another version may accept other settings.
         if installed?.caddy.version != caddy.version { checked.invalidate() }
         installed = (caddy, changed)
         return caddy
     }
 
-    /// Has Caddy order the certificates that this node has to order.
+    /// Triggers the certificate orders that are assigned to this node.
     private func orderCertificates() async {
         var isRunning = false
         switch status {
@@ -375,13 +375,13 @@ actor NodeProxy {
         await orderCertificates()
     }
 
-    // MARK: Requests under way
+    // MARK: In-flight requests
 
-    /// Caddy may use what it knew before for its refresh time; then it asks again.
+    /// How long Caddy may keep using its cached list of replicas.
     private static let refreshTime = Duration.milliseconds(250)
     private static let drainInterval = Duration.milliseconds(50)
 
-    /// Returns when the proxy has no requests under way for these replicas, or after the timeout. They get no new ones.
+    /// Waits until the proxy has no in-flight requests to these replicas, or until the timeout.
     func drained(_ targets: Set<ProxyTarget>, within timeout: Duration) async {
         guard case .running = status, !targets.isEmpty else { return }
         await follow()
@@ -391,14 +391,14 @@ actor NodeProxy {
             if let busy = try? await admin.requests() {
                 if targets.isDisjoint(with: busy.keys) { return }
             } else if parts.running(.caddy) == nil {
-                // One that only responds late may still have requests.
+                // Caddy is not running. A Caddy that is only slow to respond may still have requests in flight.
                 return
             }
             try? await clock.sleep(for: Self.drainInterval)
         }
     }
 
-    /// The number of requests under way, by replica; empty where the proxy does not say.
+    /// Returns the number of in-flight requests for each replica; empty if the proxy does not respond.
     func requests() async -> [ProxyTarget: Int] {
         guard case .running = status else { return [:] }
         return (try? await admin.requests()) ?? [:]
@@ -408,12 +408,12 @@ actor NodeProxy {
 
     // MARK: Processes
 
-    /// How often in a row Caddy may give no response.
+    /// The number of consecutive unanswered checks before Caddy is terminated.
     private static let maximumSilence = 5
-    /// One that only lost its socket gets this many more, in which the requests under way end.
+    /// The number of extra checks that a Caddy without an admin socket gets to finish its requests before it is killed.
     private static let lastRequests = 6
 
-    /// Ends a Caddy that hangs, or whose socket is gone: the next pass starts another one.
+    /// Terminates Caddy if it hangs or its admin socket is gone. The next pass starts a new process.
     private func endSilent() async {
         guard case .running = status, let caddy = parts.running(.caddy), (try? await admin.requests()) == nil else {
             silence = nil
@@ -423,7 +423,7 @@ actor NodeProxy {
         silence = (caddy, count)
         let hasSocket = access(parts.adminSocket, F_OK) == 0
         if count == Self.maximumSilence {
-            logger.error("caddy does not respond; ending it", metadata: ["pid": "\(caddy.pid)"])
+            logger.error("caddy is not responding; terminating it", metadata: ["pid": "\(caddy.pid)"])
             caddy.signal(SIGTERM)
         } else if count > Self.maximumSilence + (hasSocket ? 0 : Self.lastRequests) {
             caddy.signal(SIGKILL)
@@ -470,7 +470,7 @@ actor NodeProxy {
     }
 
     private var exitReason: String {
-        let error = CaddyProgram.errorMessage(in: parts.output(of: .caddy))
+        let error = CaddyBinary.errorMessage(in: parts.output(of: .caddy))
         return error.isEmpty ? "caddy exited" : "caddy exited: \(error)"
     }
 
@@ -508,7 +508,10 @@ actor NodeProxy {
     private func checkPorts() throws {
         for (port, flag) in [(settings.httpPort, "--proxy-http-port"), (settings.httpsPort, "--proxy-https-port")] {
             guard let holder = PortHolder.ofTCP(port: port) else { continue }
-            throw DiskError(.failedPrecondition, "port \(port) is taken by \(holder); stop it, or set another \(flag)")
+            throw DiskError(
+                .failedPrecondition,
+                "port \(port) is in use by \(holder); stop that process, or change \(flag)"
+            )
         }
     }
 
@@ -525,7 +528,7 @@ actor NodeProxy {
         // If its routes are unknown, their files stay until it has loaded ours.
         loaded = isCurrent ? checked.apps : .init()
         refused = nil
-        logger.info("the proxy runs", metadata: ["pid": "\(caddy.pid)"])
+        logger.info("proxy started", metadata: ["pid": "\(caddy.pid)"])
         if !isCurrent { await loadIfNew(always: true) }
         // Other nodes may be waiting for its CA.
         await shareCertificates()
@@ -546,7 +549,7 @@ actor NodeProxy {
 
     private func fail(_ reason: String) {
         if status != .failed(reason) {
-            logger.error("the proxy does not run; retrying", metadata: ["reason": "\(reason)"])
+            logger.error("the proxy is not running; retrying", metadata: ["reason": "\(reason)"])
         }
         status = .failed(reason)
         loaded = nil

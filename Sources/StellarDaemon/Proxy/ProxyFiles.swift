@@ -1,30 +1,30 @@
 import Glibc
 import StellarNet
 
-/// Where the replicas are, as files that the proxy reads: its nameserver a file with the replicas of each host and route, Caddy an
-/// empty file for each host with HTTPS.
+/// Writes the files that the proxy reads. The nameserver gets a list of replicas for each host name and route, and
+/// Caddy gets an empty marker file for each HTTPS host name.
 struct ProxyFiles {
     let table: ProxyTable
-    private let parts: ProxyParts
+    private let parts: ProxyProcesses
     private var backends: [String: [ProxyTarget]] = [:]
     private var secure: Set<String> = []
-    /// False until the files of an earlier daemon were read.
+    /// False until the previous daemon's files have been read.
     private(set) var isCurrent = false
 
-    init(parts: ProxyParts) {
+    init(parts: ProxyProcesses) {
         self.parts = parts
         table = parts.table
     }
 
-    /// Writes what has changed. If it fails, the next call writes the rest.
+    /// Writes the files that have changed. After a failure, the next call writes the rest.
     ///
     /// - Parameters:
-    ///   - new: by the file's name.
-    ///   - keepsOthers: whether files stay that are not in `new`.
+    ///   - new: The replicas, keyed by file name.
+    ///   - keepsOthers: Whether to keep files that are not in `new`.
     mutating func write(_ new: [String: [ProxyTarget]], secure hosts: Set<String>, keepsOthers: Bool) throws {
         if backends.isEmpty, !new.isEmpty { try parts.prepare() }
         if !isCurrent, access(table.directory, F_OK) == 0 {
-            // What an earlier daemon left: hosts that are gone, and routes of its configuration.
+            // Pick up the previous daemon's files for removed host names and for the routes of its configuration.
             for name in try Disk.names(in: table.directory) where new[name] == nil {
                 backends[name] = table.backends(name) ?? []
             }
@@ -47,7 +47,7 @@ struct ProxyFiles {
         secure = hosts
     }
 
-    /// Writes those of these files that exist.
+    /// Updates the given files, skipping any that do not exist yet.
     mutating func replace(_ new: [String: [ProxyTarget]]) throws {
         for (name, targets) in new where backends[name] ?? targets != targets {
             try table.set(name, targets)

@@ -2,18 +2,18 @@ import Glibc
 import StellarCore
 import StellarNet
 
-/// The proxy's nameserver as a process of its own.
+/// Runs the proxy's nameserver as a separate process.
 package struct ProxyNamesProcess: Sendable {
-    /// What it prints when it has its port.
+    /// The text that the process prints once it has bound its port.
     static let ready = "ready"
 
     private let server: ProxyNamesServer
 
     /// - Parameters:
-    ///   - directory: has a file for each host; see `ProxyTable`.
-    ///   - storage: Caddy's.
-    ///   - port: UDP, on 127.0.0.1.
-    ///   - pages: the port of Caddy's own pages.
+    ///   - directory: The directory with one file for each host name; see `ProxyTable`.
+    ///   - storage: Caddy's storage directory.
+    ///   - port: The UDP port to listen on, on 127.0.0.1.
+    ///   - pages: The port that serves Caddy's error pages.
     package init(directory: String, storage: String, port: UInt16, pages: UInt16) {
         server = ProxyNamesServer(
             table: ProxyTable(directory: directory),
@@ -27,7 +27,7 @@ package struct ProxyNamesProcess: Sendable {
         )
     }
 
-    /// Serves for ever; returns the number of an error (errno(3)) if it cannot.
+    /// Serves forever. Returns only on failure, with an errno(3) value.
     package func run() -> Int32 {
         server.run { _ = write(STDOUT_FILENO, Self.ready, Self.ready.utf8.count) }
     }

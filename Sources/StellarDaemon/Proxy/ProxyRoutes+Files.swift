@@ -4,10 +4,10 @@ import StellarRuntime
 import StellarState
 
 extension ProxyRoutes {
-    /// Takes the new replicas of some services, at no cost for the others.
+    /// Updates the replicas of the given services, without recomputing other routes.
     ///
-    /// - Parameter replicas: returns those of the given services.
-    /// - Returns: the replicas of their routes, under each name that these can have in ``files``.
+    /// - Parameter replicas: Returns the replicas of the given services.
+    /// - Returns: The replicas of the affected routes, under every name that those routes can have in ``files``.
     mutating func update(
         _ services: Set<String>,
         replicas: ([String]) -> [String: [Replica]]
@@ -22,9 +22,11 @@ extension ProxyRoutes {
         return files
     }
 
-    /// The replicas by the name of their file: for hosts that need no configuration, and for each route of the configuration.
+    /// The replica lists, keyed by file name. There is one for each host name without custom settings, and one for each
+    /// configured route.
     ///
-    /// A host with a password or with directives has no file of the first kind, so that nobody gets past them.
+    /// A host name with a password or directives has no file of the first kind, so that requests cannot bypass those
+    /// settings.
     var files: [String: [ProxyTarget]] {
         var files: [String: [ProxyTarget]] = [:]
         for (place, route) in routes where place.path.isEmpty && !route.options.restrictsAccess {

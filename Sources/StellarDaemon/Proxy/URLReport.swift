@@ -33,16 +33,17 @@ struct URLReport: Sendable, Hashable {
 
     var warnings: [String] { [requestWarning, dnsWarning, certificateWarning].compactMap(\.self) }
 
-    /// Why the deploy must fail although its replicas are ready; nil if the URL works or could not be tried.
+    /// The reason the deploy must fail although its replicas are ready; nil if the URL works or could not be tested.
     var failure: String? {
         switch response {
         case .status(let status) where status >= 500:
-            "\(url) answers with status \(status). Check the app's log: sctl logs \(service)"
+            "\(url) responded with status \(status). Check the app's log: sctl logs \(service)"
         case .proxyError(let status, let type):
             "the proxy cannot reach \(service) for \(url) (status \(status), \(type)). "
                 + "Check that it listens on 0.0.0.0 and on the endpoint's port: sctl logs \(service)"
         case .timedOut:
-            "\(url) does not answer within \(GoDuration.format(URLCheck.responseTimeout)). Check the app's log: sctl logs \(service)"
+            "\(url) did not respond within \(GoDuration.format(URLCheck.responseTimeout)). "
+                + "Check the app's log: sctl logs \(service)"
         case .status, .failed, nil: nil
         }
     }

@@ -76,7 +76,7 @@ struct AppJobs {
         }
         guard services.count == 1 else {
             let names = services.map { "\(selection.app).\($0)" }.joined(separator: ", ")
-            throw Cause(.invalidArgument, "\(selection) has several jobs; name one of them: \(names)")
+            throw Cause(.invalidArgument, "\(selection) has several jobs; specify one: \(names)")
         }
         return first
     }

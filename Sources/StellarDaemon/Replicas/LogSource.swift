@@ -5,51 +5,51 @@ import StellarLogs
 import SwiftProtobuf
 import Synchronization
 
-/// Lines that are in the order of their times.
+/// A source of log records in chronological order.
 protocol LogSource: Sendable {
-    /// The next records; none at the end of what there is now.
+    /// Returns the next records, or an empty array at the current end of the log.
     func next() async throws -> [ReplicaLogRecord]
 }
 
-/// What the files of one log have: what a replica printed, or the events of a node.
+/// Reads one log: either a replica's output or a node's events.
 final class ReplicaLog: LogSource {
-    /// What a query says of the lines, in nanoseconds since 1970.
+    /// The range of lines to read. Times are in nanoseconds since 1970.
     struct Span: Sendable, Hashable {
         var since: Int64 = 0
         var until = Int64.max
-        /// The number of last lines; nil is all.
+        /// The number of lines to read from the end; nil for all.
         var last: Int?
     }
 
-    /// The replica; nil where each line begins with what it is about.
+    /// The replica's id; nil for an event log, in which each line starts with its subject.
     let id: String?
     private let node: String
     private let span: Span
-    /// Only events about these; none is all.
+    /// The subjects to include from an event log; empty for all.
     private let selections: [Selection]
     private let path: String
     private let reader: Mutex<LogReader>
-    /// The number of lines that come before the last ones that are wanted; nil until that is known.
+    /// The number of lines to skip before the requested tail; nil until it has been computed.
     private let surplus = Mutex<Int?>(nil)
-    /// So many lines can be in memory together.
+    /// The maximum number of lines to buffer in memory.
     private static let fewLines = 1000
 
     init(_ id: String, on node: String, at path: String, _ span: Span) {
         (self.id, self.node, self.span, selections) = (id, node, span, [])
         self.path = path
         reader = Mutex(LogReader(path))
-        reader.withLock { $0.stopAtPresentEnd() }
+        reader.withLock { $0.stopAtCurrentEnd() }
     }
 
-    /// The events of a node.
+    /// Creates a reader for a node's event log.
     init(events path: String, about selections: [Selection], on node: String, _ span: Span) {
         (id, self.node, self.span, self.selections) = (nil, node, span, selections)
         self.path = path
         reader = Mutex(LogReader(path))
-        reader.withLock { $0.stopAtPresentEnd() }
+        reader.withLock { $0.stopAtCurrentEnd() }
     }
 
-    /// Reads also what is new from now on.
+    /// Extends the reader to include lines that were written since it started.
     func goOn() { reader.withLock { $0.goOn() } }
 
     func next() async throws -> [ReplicaLogRecord] {
@@ -58,7 +58,7 @@ final class ReplicaLog: LogSource {
             guard !records.isEmpty else { return [] }
             let starts = id == nil ? [] : LogStarts.read(of: path)
             let wanted = records.filter(isWanted).map { message($0, starts) }
-            // Later lines are later ones.
+            // Lines are in chronological order, so stop once one is past the end of the range.
             guard wanted.isEmpty else { return wanted }
             guard records.last?.time ?? 0 <= span.until else { return [] }
         }
@@ -73,7 +73,7 @@ final class ReplicaLog: LogSource {
                     surplus = 0
                     return records
                 }
-                // Long lines, like many, are not in memory together.
+                // The lines are too many or too long to buffer, so read them again.
                 reader.withLock { $0.rewind() }
             }
             var rest = surplus ?? max(lines() - last, 0)
@@ -81,7 +81,7 @@ final class ReplicaLog: LogSource {
             while true {
                 var records = reader.withLock { $0.next() }[...]
                 guard rest > 0, !records.isEmpty else { return Array(records) }
-                // A line can have several parts.
+                // A line can span several records.
                 while rest > 0, let end = records.firstIndex(where: \.isEnd) {
                     if isWanted(records[end]) { rest -= 1 }
                     records = records[(end + 1)...]
@@ -91,10 +91,10 @@ final class ReplicaLog: LogSource {
         }
     }
 
-    /// The number of lines that there are now.
+    /// Returns the current number of lines.
     private func lines() -> Int {
         var all = LogReader(path)
-        all.stopAtPresentEnd()
+        all.stopAtCurrentEnd()
         var count = 0
         while case let records = all.next(), !records.isEmpty {
             count += records.count { $0.isEnd && isWanted($0) }
@@ -109,12 +109,12 @@ final class ReplicaLog: LogSource {
     private func isWanted(_ record: LogRecord) -> Bool {
         guard record.time == 0 || record.time >= span.since && record.time <= span.until else { return false }
         guard !selections.isEmpty else { return true }
-        // Of an app: also the events of its replicas. Of a replica: also what people did with its app.
+        // Selecting an app includes its replicas' events. Selecting a replica includes its app's events.
         let subject = String(decoding: subject(of: record), as: UTF8.self)
         return selections.contains { ContainerID(subject).map($0.contains) ?? ($0.app == subject) }
     }
 
-    /// What an event is about; empty for the output of a replica.
+    /// Returns an event's subject; empty for a replica's output.
     private func subject(of record: LogRecord) -> ArraySlice<UInt8> {
         id == nil ? record.text.prefix { $0 != UInt8(ascii: " ") } : []
     }
@@ -135,9 +135,9 @@ final class ReplicaLog: LogSource {
 }
 
 extension ReplicaLogRecord {
-    /// Nanoseconds since 1970; 0 where it is not known.
+    /// The record's time in nanoseconds since 1970; 0 if it is unknown.
     var nanoseconds: Int64 { Self.nanoseconds(of: time) }
-    /// When the process that printed the record started, in the same unit.
+    /// The start time of the process that printed the record, in nanoseconds since 1970.
     var runNanoseconds: Int64 { Self.nanoseconds(of: run) }
 
     private static func nanoseconds(of time: Google_Protobuf_Timestamp) -> Int64 {
@@ -145,15 +145,15 @@ extension ReplicaLogRecord {
     }
 }
 
-/// Joins several logs in the order of their times.
+/// Merges several logs in chronological order.
 struct LogMerge: Sendable {
-    /// The most records of one message: lines have up to 16 KiB.
+    /// The maximum number of records in one message. Each record is up to 16 KiB.
     private static let batch = 200
 
     private struct Head {
         var source: any LogSource
         var records: ArraySlice<ReplicaLogRecord>
-        /// Of its next record. One without a time belongs to the record before it.
+        /// The time of the source's next record. A record without a timestamp inherits that of the previous record.
         var time: Int64
 
         mutating func advance() { time = max(time, records.first?.nanoseconds ?? time) }
@@ -161,7 +161,7 @@ struct LogMerge: Sendable {
 
     var sources: [any LogSource]
 
-    /// Returns at the end of what there is now.
+    /// Sends the merged records, and returns at the current end of the logs.
     func run(to send: ([ReplicaLogRecord]) async throws -> Void) async throws {
         var heads: [Head] = []
         for source in sources {
@@ -172,7 +172,7 @@ struct LogMerge: Sendable {
         var batch: [ReplicaLogRecord] = []
         while let first = heads.indices.min(by: { heads[$0].time < heads[$1].time }) {
             let next = heads.indices.filter { $0 != first }.map { heads[$0].time }.min() ?? .max
-            // As many of it as come before the others.
+            // Take records from this source until another source has an earlier one.
             while let record = heads[first].records.first, heads[first].time <= next, batch.count < Self.batch {
                 batch.append(record)
                 heads[first].records.removeFirst()

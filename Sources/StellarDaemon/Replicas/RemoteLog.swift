@@ -7,16 +7,16 @@ import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
-/// What another node sends of its replicas' logs.
+/// Receives the logs of another node's replicas.
 final class RemoteLog: LogSource {
-    /// A node that does not respond delays the others for no longer.
+    /// The timeout for the first response. It limits how long an unreachable node delays the others.
     private static let firstLimit = Duration.seconds(3)
-    /// It may have to search through large files.
+    /// The timeout for later responses, for which the node may have to search large files.
     private static let limit = Duration.seconds(30)
 
     private struct State {
         var hasResponded = false
-        /// Since when a response is awaited.
+        /// The time at which the current wait for a response began.
         var waiting: ContinuousClock.Instant?
         var problem: String?
         /// Whether the node answered that it has none of the requested logs, which is not a failure.
@@ -34,16 +34,16 @@ final class RemoteLog: LogSource {
         self.clock = clock
     }
 
-    /// Why something of it is missing, in words.
+    /// A description of why some of the node's logs are missing; nil if none are.
     var failure: String? { state.withLock { $0.problem } }
 
-    /// Returns when a response does not come in time, or when cancelled.
+    /// Waits until a response times out or the task is cancelled.
     func hold() async {
         while (try? await clock.sleep(for: .milliseconds(50))) != nil {
             let isLate = state.withLock { state in
                 let limit = state.hasResponded ? Self.limit : Self.firstLimit
                 guard let waiting = state.waiting, clock.now - waiting > limit else { return false }
-                state.problem = "\(node) does not respond"
+                state.problem = "\(node) is unreachable"
                 return true
             }
             if isLate { return }
@@ -76,7 +76,7 @@ final class RemoteLog: LogSource {
         }
     }
 
-    /// Passes on what is new, until the node is gone.
+    /// Forwards new records until the connection to the node is lost.
     func follow(_ send: ReplicaLogs.Send) async throws {
         var iterator = responses.makeAsyncIterator()
         while true {

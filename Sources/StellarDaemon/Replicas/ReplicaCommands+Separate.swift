@@ -7,12 +7,12 @@ import StellarRuntime
 import StellarState
 import SwiftProtobuf
 
-/// Commands in containers of their own.
+/// Implements `sctl run`, which runs a command in a temporary container.
 extension ReplicaCommands {
-    /// Above all replicas that there can be.
+    /// The replica numbers for temporary containers. They are higher than any real replica's number.
     private static let numbers = AppFile.maximumReplicas + 1..<1_000_000
 
-    /// Whether a container is one of these.
+    /// Whether a container was created by `sctl run`.
     static func isSeparate(_ id: ContainerID) -> Bool { numbers.contains(id.replica) }
 
     func runSeparately(
@@ -108,7 +108,7 @@ extension ReplicaCommands {
             throw ClusterError(.invalidArgument, error.description)
         }
         if let owner = image.owner {
-            try Requester.current.requireAdmin(because: "image \(image) belongs to the app \(owner)")
+            try Requester.current.requireAdmin(because: "image \(image) belongs to app \(owner)")
         }
         if let pushed = cluster.store.pushedImage(named: image, for: nil) {
             image = pushed.tag.pinned(to: pushed.digest)
@@ -121,22 +121,22 @@ extension ReplicaCommands {
         return Separate(slot: Slot(id: id, service: service), node: start.node.isEmpty ? cluster.own.id : start.node)
     }
 
-    /// A container like those of a service, on the node of one of its replicas.
+    /// Returns a temporary container with a service's settings, on the node of one of its replicas.
     private func container(likeThatOf start: inout ReplicaExecStart) throws -> Separate {
         let selection = try ReplicaSearch.selections([start.name])[0]
         guard let desired = search.cache.current.apps[selection.app] else {
             throw ClusterError(.notFound, "application \(selection.app) not found")
         }
-        // During a rollout, a replica may have the form from before.
+        // During a rollout, a replica may still run the previous spec.
         try Requester.current.checkAccess(toExisting: desired)
         let services = desired.app.services.map(\.name).filter { (selection.service ?? $0) == $0 }
         guard services.count == 1 else {
             throw ClusterError(
                 services.isEmpty ? .notFound : .invalidArgument,
-                services.isEmpty ? "\(start.name) not found" : "\(start.name) has several services; say which"
+                services.isEmpty ? "\(start.name) not found" : "\(start.name) has several services; specify one"
             )
         }
-        // One that runs; else where it would run.
+        // Prefer a running replica, and otherwise use any assigned one.
         let found = try? search.find(start.name, on: start.node)
         let placed = desired.assignment.entries.first { selection.contains($0.slot) }?.slot
         let replica =
@@ -157,7 +157,7 @@ extension ReplicaCommands {
         return Separate(slot: slot, node: start.node.isEmpty ? home ?? found?.node ?? cluster.own.id : start.node)
     }
 
-    /// The service as a replica has it now; during a rollout, that may be the form from before.
+    /// Returns the spec that a replica currently runs. During a rollout, this may be the previous spec.
     private func form(of replica: String) -> Service? {
         guard let id = ContainerID(replica), let desired = search.cache.current.apps[id.app] else { return nil }
         return desired.placed.service(of: id) ?? desired.pinned.service(named: id.service)

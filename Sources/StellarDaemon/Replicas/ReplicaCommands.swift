@@ -8,7 +8,7 @@ import StellarRuntime
 import StellarState
 import SwiftProtobuf
 
-/// Runs commands in replicas, for people. The node that is asked passes everything on to the node of the replica.
+/// Implements `sctl exec`. The contacted node relays the call to the replica's node.
 struct ReplicaCommands: Sendable {
     typealias Requests = RPCRequests<ReplicaExecRequest>
     typealias Responses = RPCResponseWriter<ReplicaExecResponse>
@@ -25,7 +25,7 @@ struct ReplicaCommands: Sendable {
     var volumes: VolumeKeeper
     var reservations: DataReservations
 
-    /// Returns when the command has ended. It is ended with the call.
+    /// Runs a command until it exits. Cancelling the call terminates the command.
     func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
         let caller = call.caller
         var iterator = requests.makeAsyncIterator()
@@ -38,10 +38,13 @@ struct ReplicaCommands: Sendable {
             return try await runSeparately(start, requests, responses)
         }
         guard !start.command.isEmpty else {
-            throw ClusterError(.invalidArgument, "there is no command; for a shell: sctl exec -it \(start.name) -- sh")
+            throw ClusterError(
+                .invalidArgument,
+                "no command specified; to open a shell: sctl exec -it \(start.name) -- sh"
+            )
         }
         let replica = try search.find(start.name, on: start.node)
-        // A shell in a container can do what its app can.
+        // A shell in a container has all of the app's privileges.
         try Requester.current.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
         if replica.node == cluster.own.id { return try await run(start, replica.id, requests, responses) }
         (start.name, start.node) = (replica.id.description, replica.node)
@@ -104,7 +107,7 @@ struct ReplicaCommands: Sendable {
             case .end: try await command.endInput()
             case .size(let size): try await command.resize(.init(columns: size.columns, rows: size.rows))
             case .signal(let number): try await command.signal(number)
-            case .start, nil: throw ClusterError(.invalidArgument, "the command has started already")
+            case .start, nil: throw ClusterError(.invalidArgument, "the command has already started")
             }
         }
         try await command.endInput()

@@ -8,7 +8,7 @@ import StellarRuntime
 import StellarState
 import SwiftProtobuf
 
-/// Connections to ports of replicas, for people whose machine is not in the cluster's network.
+/// Tunnels connections to replica ports, for clients outside the cluster network.
 struct ReplicaConnections: Sendable {
     typealias Requests = RPCRequests<ReplicaForwardRequest>
     typealias Responses = RPCResponseWriter<ReplicaForwardResponse>
@@ -25,12 +25,12 @@ struct ReplicaConnections: Sendable {
     func run(_ requests: Requests, _ responses: Responses, _ call: RPCServerCall) async throws {
         var iterator = requests.makeAsyncIterator()
         guard case .start(var start)? = try await iterator.next()?.content else {
-            throw ClusterError(.invalidArgument, "the first request must say where to connect to")
+            throw ClusterError(.invalidArgument, "the first request must specify the target to connect to")
         }
         call.subject = "\(start.name):\(start.port)"
         try call.caller.checkApps([start.name])
         guard let port = UInt16(exactly: start.port), port > 0 else {
-            throw ClusterError(.invalidArgument, "\(start.port) is no port; use 1 to 65535")
+            throw ClusterError(.invalidArgument, "invalid port \(start.port): use 1 to 65535")
         }
         let replica = try separate(start) ?? search.find(start.name, on: start.node)
         try Requester.current.checkAccess(toExisting: search.cache.current.apps[replica.id.app])
@@ -48,7 +48,7 @@ struct ReplicaConnections: Sendable {
             ReplicaCommands.isSeparate(replica.id)
             ? await temporary.address(replica.id) : directory.replica(replica.id, on: replica.node)?.address
         guard let address else {
-            throw ClusterError(.failedPrecondition, "\(replica.id) has no address: its service has no network")
+            throw ClusterError(.failedPrecondition, "\(replica.id) has no IP address: its service has no network")
         }
         try await runtime.checkAccess(to: replica.id, by: .current)
         try await Self.connect(
@@ -59,7 +59,7 @@ struct ReplicaConnections: Sendable {
         )
     }
 
-    /// The container of one command, which no app has.
+    /// Returns the target if it is a temporary `sctl run` container, which belongs to no app.
     private func separate(_ start: ReplicaForwardStart) -> ReplicaSearch.Found? {
         guard let id = ContainerID(start.name), ReplicaCommands.isSeparate(id) else { return nil }
         return ReplicaSearch.Found(id: id, node: start.node.isEmpty ? cluster.own.id : start.node)
@@ -87,7 +87,7 @@ struct ReplicaConnections: Sendable {
         } catch {
             throw ClusterError(
                 .unavailable,
-                "nothing listens on \(address.port.map { "port \($0)" } ?? "the socket") of \(id)"
+                "nothing is listening on \(address.port.map { "port \($0)" } ?? "the socket") of \(id)"
             )
         }
         defer { channel.close(promise: nil) }

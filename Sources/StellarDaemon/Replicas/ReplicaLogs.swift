@@ -8,7 +8,7 @@ import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
-/// What replicas print, or what becomes of them, joined from all nodes. Each node reads its own files.
+/// Merges replica logs or events from all nodes. Each node reads its own files.
 struct ReplicaLogs: Sendable {
     enum Content: Sendable {
         case output, events
@@ -23,11 +23,11 @@ struct ReplicaLogs: Sendable {
 
     typealias Send = @Sendable (ReplicaLogsResponse) async throws -> Void
 
-    /// How often to look for new lines: people see 20 ms as at once.
+    /// The polling interval for new lines. It is short enough that output appears instant.
     private static let period = Duration.milliseconds(10)
     /// How often to look for new replicas and nodes.
     private static let searchPeriod = Duration.seconds(1)
-    /// Each looks for new lines a hundred times a second.
+    /// The limit on concurrent readers, each of which polls a hundred times a second.
     private static let maximumReaders = 200
     private static let readers = Atomic(0)
     var cluster: ClusterOperations
@@ -35,21 +35,21 @@ struct ReplicaLogs: Sendable {
     var cache: LiveAppCache
     var content = Content.output
 
-    /// Returns when all is sent; with `follow`, never by itself.
+    /// Sends the requested lines. With `follow`, it continues until cancelled.
     ///
-    /// - Throws: ``ClusterError``; NotFound for an app without logs that is not there.
+    /// - Throws: ``ClusterError``, with `notFound` if the app does not exist and has no logs.
     func read(_ request: ReplicaLogsRequest, to send: @escaping Send) async throws {
         defer { Self.readers.subtract(1, ordering: .relaxed) }
         guard Self.readers.add(1, ordering: .relaxed).newValue <= Self.maximumReaders else {
-            throw ClusterError(.resourceExhausted, "\(Self.maximumReaders) others read logs of this node; end some")
+            throw ClusterError(.resourceExhausted, "this node already has \(Self.maximumReaders) log readers")
         }
         let isAboutAll = content == .events && request.names.isEmpty
         let selections = isAboutAll ? [] : try ReplicaSearch.selections(request.names)
         let all = await cluster.nodes()
         let nodes = request.node.isEmpty ? all : all.filter { $0.id == request.node }
-        guard !nodes.isEmpty else { throw ClusterError(.notFound, "there is no node \(request.node)") }
+        guard !nodes.isEmpty else { throw ClusterError(.notFound, "node \(request.node) not found") }
         let own = nodes.contains(where: \.isSelf) ? try logs(selections, request.span) : []
-        // There are events of an app that is gone.
+        // A deleted app still has events.
         let unknown = content == .events ? [] : selections.filter { !isKnown($0) }.map(\.description)
         try await warn(selections, nodes, send)
         // The first response shows the caller that the call works, however long the search takes.
@@ -66,14 +66,14 @@ struct ReplicaLogs: Sendable {
         try await readEverywhere(own, nodes.filter(\.isReachable), selections, request, unknown, send)
     }
 
-    /// Whether there is such a replica, service or app, though it may have printed nothing.
+    /// Whether the selected app, service or replica exists, even if it has no output.
     private func isKnown(_ selection: Selection) -> Bool {
         guard let desired = cache.current.apps[selection.app] else { return false }
         return selection.service == nil || !desired.stopped(selection).isEmpty
             || desired.assignment.entries.contains { selection.contains($0.slot) }
     }
 
-    /// Names the nodes whose replicas are missing.
+    /// Warns the client about unreachable nodes, whose logs will be missing.
     private func warn(_ selections: [Selection], _ nodes: [NodeView], _ send: Send) async throws {
         let homes = Set(
             selections.flatMap { selection in
@@ -82,7 +82,7 @@ struct ReplicaLogs: Sendable {
             }
         )
         // Any node may have events of an app.
-        let missing = content == .events ? "its events are missing" : "what its replicas printed is missing"
+        let missing = content == .events ? "some events may be missing" : "some logs are missing"
         for node in nodes where !node.isAvailable && (content == .events || homes.contains(node.id)) {
             try await send(.with { $0.warning = "\(missing): \(node.standing)" })
         }
@@ -130,7 +130,7 @@ struct ReplicaLogs: Sendable {
                 group.addTask {
                     await self.open(node, request) { log in
                         continuation.yield((node.id, log))
-                        // The call ends with this.
+                        // Keep the call open until this returns.
                         await log?.hold()
                     }
                 }
@@ -148,7 +148,7 @@ struct ReplicaLogs: Sendable {
                 try await send(.with { $0.records = records })
             }
             for node in others {
-                let failure = remote[node.id].map(\.failure) ?? "\(node.id) does not respond"
+                let failure = remote[node.id].map(\.failure) ?? "\(node.id) is unreachable"
                 if let failure { try await send(.with { $0.warning = failure }) }
             }
             if let name = unknown.first, !hasLines {
@@ -166,7 +166,7 @@ struct ReplicaLogs: Sendable {
         }
     }
 
-    /// Reads the logs of another node during `body`, which gets nil where that is not possible.
+    /// Opens another node's logs for the duration of `body`, which gets nil if they cannot be opened.
     private func open(
         _ node: NodeView,
         _ request: ReplicaLogsRequest,
@@ -188,14 +188,14 @@ struct ReplicaLogs: Sendable {
         }
     }
 
-    /// Sends new lines of other nodes' replicas until cancelled, also of nodes that come, or are back.
+    /// Sends new lines from other nodes until cancelled, including nodes that join or reconnect later.
     private func followOthers(
         _ logs: [String: RemoteLog],
         _ request: ReplicaLogsRequest,
         _ send: @escaping Send
     ) async throws {
         let followed = NodeNames(Set(logs.keys))
-        // It takes some time to notice that a connection is lost: what a node sent last says from where to go on.
+        // Detecting a lost connection takes time, so resume from the last record that each node sent.
         let ends = Mutex<[String: Google_Protobuf_Timestamp]>([:])
         let follow = { @Sendable (node: String, log: RemoteLog) async throws in
             try await log.follow { response in
@@ -236,7 +236,7 @@ struct ReplicaLogs: Sendable {
 
     // MARK: This node
 
-    /// Sends new lines of this node's replicas, also of new ones, until cancelled.
+    /// Sends new lines from this node's replicas until cancelled, including replicas that start later.
     private func follow(
         _ logs: [ReplicaLog],
         _ selections: [Selection],
@@ -247,7 +247,7 @@ struct ReplicaLogs: Sendable {
         var (logs, span, nextSearch) = (logs, request.span, cluster.clock.now + Self.searchPeriod)
         span.last = nil
         while true {
-            // One part of each in turn: none waits for another that prints without end.
+            // Read the logs round-robin, so that a noisy replica cannot starve the others.
             var isQuiet = true
             for log in logs {
                 log.goOn()
@@ -266,13 +266,13 @@ struct ReplicaLogs: Sendable {
     }
 }
 
-/// The nodes that are followed.
+/// The set of nodes whose logs are being followed.
 private final class NodeNames: Sendable {
     private let names: Mutex<Set<String>>
 
     init(_ names: Set<String>) { self.names = Mutex(names) }
 
-    /// - Returns: whether it is new.
+    /// - Returns: Whether the name was newly inserted.
     func insert(_ name: String) -> Bool { names.withLock { $0.insert(name).inserted } }
 
     func remove(_ name: String) { names.withLock { _ = $0.remove(name) } }

@@ -6,13 +6,13 @@ import StellarState
 import StellarSystem
 import SwiftProtobuf
 
-/// What replicas use, from the kernel of each node.
+/// Reads the resource usage of replicas from each node's kernel.
 struct ReplicaMeter: Sendable {
     var cluster: ClusterOperations
     var runtime: ContainerRuntime
-    /// containerd's.
+    /// The containerd namespace.
     var namespace: String
-    /// How often a replica of this node was started again.
+    /// Returns the restart count of a replica on this node.
     var restarts: @Sendable (ContainerID) -> Int
 
     func read(_ request: ReplicaUsageRequest) async throws -> ReplicaUsageResponse {
@@ -27,12 +27,12 @@ struct ReplicaMeter: Sendable {
             }
         }
         guard selections == nil || !response.replicas.isEmpty || !response.missing.isEmpty else {
-            throw ClusterError(.notFound, "no replica of \(request.names.joined(separator: ", ")) runs")
+            throw ClusterError(.notFound, "no running replica of \(request.names.joined(separator: ", "))")
         }
         return response
     }
 
-    /// Of this node's replicas that run.
+    /// Returns the usage of this node's running replicas.
     func here() async throws -> [ReplicaUsage] {
         try await runtime.containers().compactMap { container -> ReplicaUsage? in
             guard let id = ContainerID(container.id), let task = container.task, task.status == .running,
@@ -49,8 +49,8 @@ struct ReplicaMeter: Sendable {
         }
     }
 
-    /// The bytes of all interfaces but loopback, of a network namespace (proc_pid_net(5)): after the name, eight numbers of what was
-    /// received, then those of what was sent.
+    /// Sums the traffic of a network namespace's interfaces, except loopback. In `/proc/PID/net/dev` (proc_pid_net(5)),
+    /// each name is followed by eight receive counters and then the transmit counters.
     static func traffic(_ table: String) -> (received: UInt64, sent: UInt64) {
         var (received, sent): (UInt64, UInt64) = (0, 0)
         for line in table.split(separator: "\n") {

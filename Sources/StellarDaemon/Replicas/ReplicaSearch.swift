@@ -2,9 +2,9 @@ import StellarCore
 import StellarState
 import StellarStore
 
-/// Finds the replica that a person means, and its node.
+/// Resolves an app, service or replica name to a running replica and its node.
 struct ReplicaSearch: Sendable {
-    /// A replica that runs.
+    /// A running replica.
     struct Found: Sendable, Hashable {
         var id: ContainerID
         var node: String
@@ -13,12 +13,12 @@ struct ReplicaSearch: Sendable {
     var own: String
     var cache: LiveAppCache
 
-    /// - Throws: ``ClusterError``, InvalidArgument.
+    /// - Throws: ``ClusterError`` with `invalidArgument`.
     static func selections(_ names: [String]) throws -> [Selection] {
-        guard !names.isEmpty else { throw ClusterError(.invalidArgument, "there is no name of an app") }
+        guard !names.isEmpty else { throw ClusterError(.invalidArgument, "an app name is required") }
         return try names.map { name in
             guard let selection = Selection(name) else {
-                let advice = "names are in lower case, with dashes instead of _, as sctl ps shows them"
+                let advice = "names use lower case and hyphens instead of underscores, as shown by sctl ps"
                 throw ClusterError(
                     .invalidArgument,
                     "\(quoted(name)) is not APP, APP.SERVICE or APP.SERVICE.REPLICA; \(advice)"
@@ -29,9 +29,10 @@ struct ReplicaSearch: Sendable {
     }
 
     /// - Parameters:
-    ///   - name: a replica; of a service or an app, any that runs, one of this node first.
-    ///   - node: only a replica of this node; empty is any.
-    /// - Throws: ``ClusterError`` that names what is missing.
+    ///   - name: A replica, service or app. For a service or app, any running replica matches, and one on this node is
+    ///     preferred.
+    ///   - node: The node to search; empty for all nodes.
+    /// - Throws: ``ClusterError`` if no running replica matches.
     func find(_ name: String, on node: String) throws -> Found {
         let selection = try Self.selections([name])[0]
         guard let desired = cache.current.apps[selection.app] else {
@@ -49,7 +50,7 @@ struct ReplicaSearch: Sendable {
             let found = running.min(by: { ($0.node == own ? 0 : 1, $0.id) < ($1.node == own ? 0 : 1, $1.id) })
         else {
             let place = node.isEmpty ? "" : " on \(node)"
-            throw ClusterError(.failedPrecondition, "no replica of \(name) runs\(place); see: sctl why \(name)")
+            throw ClusterError(.failedPrecondition, "no running replica of \(name)\(place); see: sctl why \(name)")
         }
         return found
     }

@@ -1,13 +1,13 @@
 import StellarCore
 import StellarState
 
-/// Containers that run one command of a person, and are gone with it. No app has them.
+/// Manages the containers for `sctl run`. Each runs one command, is removed afterwards, and belongs to no app.
 struct TemporaryContainers: Sendable {
-    /// Gets the image of one.
+    /// Pulls a container's image.
     var prepare: @Sendable (Slot, _ pulls: @escaping @Sendable () -> Void) async throws -> Void
-    /// Makes one, with its network. Its own process waits before its program; commands run beside it.
+    /// Creates a container and its network. The main process is never started; commands run through exec.
     var make: @Sendable (Slot) async throws -> Void
     var remove: @Sendable (ContainerID) async -> Void
-    /// The address of one; nil if it has none or no longer exists.
+    /// Returns a container's IP address; nil if it has none or no longer exists.
     var address: @Sendable (ContainerID) async -> IPv4Address?
 }

@@ -8,13 +8,13 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// The API's servers: on TCP for everyone, on a unix socket for programs of this host.
+/// The API servers: one on TCP for all clients, and one on a Unix socket for local processes.
 struct APIArea: Sendable {
     var service: APIService
 
-    /// Takes the ports; calls are accepted from ``accept(_:)`` on.
+    /// Binds the listeners. They do not accept calls until ``accept(_:)`` is called.
     ///
-    /// - Parameter rule: decides who may call the services.
+    /// - Parameter rule: The authorizer for all services.
     static func bind(
         _ services: [RPCService],
         rule: any RPCAuthorizer,
@@ -27,7 +27,7 @@ struct APIArea: Sendable {
         let reflection = try RPCReflection(services: services + [health.service], files: StellarAPIDescriptors.files)
         let all = (services + [health.service] + reflection.services).map { $0.authorized(by: rule) }
         let server = try await tcp(all, context)
-        // The state directory is ours alone, so a socket that is there is what a killed daemon left.
+        // This daemon has locked the state directory, so an existing socket is left over from a killed daemon.
         unlink(configuration.socketPath)
         context.resources.add { await server.shutdown(grace: .zero) }
         let local = RPCServer(services: all, configuration: settings(tls: nil), logger: context.logger("rpc"))
@@ -37,9 +37,9 @@ struct APIArea: Sendable {
         return APIArea(service: APIService(servers: [server, local], health: health))
     }
 
-    /// Makes the servers of the sockets of apps. Their roles hold in an open cluster, too.
+    /// Returns a factory for the servers of app sockets. Their roles are enforced in an open cluster too.
     static func forApps(_ services: [RPCService], events: EventLog, _ context: DaemonContext) -> AppSockets.Listen {
-        let rule = MembersOnly(rolesOnlyWith: events, logger: context.logger("api"))
+        let rule = ClusterAuthorizer(rolesOnlyWith: events, logger: context.logger("api"))
         return { path in
             // A dashboard session would outlive the app's access.
             let all = services.filter { $0.name != StellarMethods.Dashboard.serviceName }.map {
@@ -51,12 +51,13 @@ struct APIArea: Sendable {
         }
     }
 
-    /// Lets the users of the group of administrators connect to the socket.
+    /// Lets the members of the admin group connect to the socket.
     private static func openSocket(_ configuration: DaemonConfiguration) throws {
         guard !configuration.adminGroup.isEmpty else { return }
         guard let group = HostGroup(configuration.adminGroup) else {
             throw StartError(
-                "AdminGroup: this host has no group \(configuration.adminGroup); make it with: groupadd \(configuration.adminGroup)",
+                "AdminGroup: group \(configuration.adminGroup) does not exist on this host; create it with: "
+                    + "groupadd \(configuration.adminGroup)",
                 status: .badConfiguration
             )
         }
@@ -64,7 +65,7 @@ struct APIArea: Sendable {
         guard chown(path, 0, group.id) == 0, chmod(path, 0o660) == 0 else { throw Disk.failure("share", path) }
     }
 
-    /// The bytes of one request: a value of the store, with room. Methods that take more say so.
+    /// The default request size limit in bytes: one store value plus overhead. Methods can raise it.
     static let maximumRequest = StoreLimits.value + (64 << 10)
 
     private static func settings(tls: RPCTLSConfiguration.Server?) -> RPCServerConfiguration {
@@ -89,16 +90,16 @@ struct APIArea: Sendable {
             )
         }
         guard let address = HostPort(configuration.grpcAddress) else {
-            throw StartError("GRPCAddress: \"\(configuration.grpcAddress)\" is not host:port")
+            throw StartError("GRPCAddress: invalid address \"\(configuration.grpcAddress)\": expected host:port")
         }
         let server = RPCServer(services: services, configuration: settings(tls: tls), logger: context.logger("rpc"))
         _ = try await bind(server, .tcp(host: address.host, port: address.port)) { error in
             guard error.code == .alreadyExists else {
-                let files = error.tls == nil ? "" : " (the files of --tls-cert, --tls-key and --tls-client-ca)"
+                let files = error.tls == nil ? "" : " (check --tls-cert, --tls-key and --tls-client-ca)"
                 return "GRPCAddress: \(error.message)\(files)"
             }
             let holder = PortHolder.ofTCP(port: address.port).map { " by \($0)" } ?? ""
-            return "GRPCAddress: \(address) is taken\(holder); stop it, or set another port with --agent-port"
+            return "GRPCAddress: \(address) is in use\(holder); free the port, or set another with --agent-port"
         }
         return server
     }

@@ -10,9 +10,9 @@ import StellarStorage
 import StellarStore
 import StellarSystem
 
-/// This node's place in a secured cluster: it founds one, or has one admit it, when it starts for the first time.
+/// Loads this node's identity. On the first start, it creates a secured cluster or joins one.
 enum AccessArea {
-    /// - Returns: nil where the cluster is open, or has certificates that people made.
+    /// - Returns: nil if the cluster is open or uses certificates that the operator provides.
     static func identity(_ context: DaemonContext) async throws -> NodeIdentity? {
         let (configuration, logger) = (context.configuration, context.logger("access"))
         let known = try NodeIdentity(in: configuration.identityPath)
@@ -27,7 +27,7 @@ enum AccessArea {
             return nil
         }
         if let known {
-            // Before its first call. ``AccessKeeper`` tries again, and reports a failure.
+            // Renew before the first call. ``AccessKeeper`` retries and reports any failure.
             try? known.renewIfDue(now: known.clock.now, logger)
             return known
         }
@@ -37,35 +37,39 @@ enum AccessArea {
                 try refuseToken(configuration)
                 return nil
             }
-            // The database came back without the identity, as from a backup. Nobody gets in because of that.
+            // The database was restored without the identity. That must not turn the cluster into an open one.
             logger.warning(
-                "the database is of a secured cluster, and the identity of this node is gone: it needs a new one"
+                "the database belongs to a secured cluster, but this node's identity is missing; it needs a new one"
             )
         }
         return try await newIdentity(configuration, logger)
     }
 
-    /// A node of an open cluster would serve everyone, while the person believes that the token has secured it.
+    /// Rejects `--join` on a node of an open cluster, which would stay open although the operator expects it to be
+    /// secured.
     private static func refuseToken(_ configuration: DaemonConfiguration) throws {
         guard !configuration.joinToken.isEmpty else { return }
         throw StartError(
-            "--join: \(configuration.dataDirectory) has the data of an open cluster; to join another one, start with an empty "
-                + "data directory",
+            "--join: \(configuration.dataDirectory) contains the data of an unsecured cluster; "
+                + "to join another cluster, start with an empty data directory",
             status: .badConfiguration
         )
     }
 
-    /// Joins the cluster of the peers, or founds one.
+    /// Joins the peers' cluster, or creates a new one.
     private static func newIdentity(_ configuration: DaemonConfiguration, _ logger: Logger) async throws -> NodeIdentity
     {
         let peers = otherPeers(configuration)
         guard configuration.joinToken.isEmpty || !peers.isEmpty else {
-            throw StartError("--join: name a node of the token's cluster with --peer", status: .badConfiguration)
+            throw StartError(
+                "--join requires --peer with the address of a node in the token's cluster",
+                status: .badConfiguration
+            )
         }
         guard isFirst(configuration), configuration.joinToken.isEmpty else {
             return try await entry(configuration, peers, logger).run()
         }
-        // It may have lost its disk, and the cluster goes on.
+        // The first node may have lost its disk while the cluster kept running.
         let entry = try entry(configuration, peers, logger)
         return await entry.isCluster() ? try await entry.run() : try found(configuration, logger)
     }
@@ -83,8 +87,8 @@ enum AccessArea {
         return try outcome.get()
     }
 
-    /// The identity of a node that was stopped while its cluster became a secured one (``ClusterSecuring``): it counts if another
-    /// node has done the last step.
+    /// Activates the staged identity of a node that stopped while its cluster was being secured (``ClusterSecuring``),
+    /// if another node has completed the last step.
     private static func prepared(_ configuration: DaemonConfiguration, _ logger: Logger) async throws -> NodeIdentity? {
         let path = configuration.identityPath + ClusterSecuring.suffix
         guard access(path, F_OK) == 0 else { return nil }
@@ -95,7 +99,8 @@ enum AccessArea {
         return try NodeIdentity(in: configuration.identityPath)
     }
 
-    /// Whether this node has no peers, or is the first of them: it founds the cluster. So all nodes can have the same list.
+    /// Whether this node creates the cluster, because it has no peers or is the first in the list. This lets all nodes
+    /// share one peer list.
     static func isFirst(_ configuration: DaemonConfiguration) -> Bool {
         configuration.peers.first.map { isOwn($0, configuration) } ?? true
     }
@@ -115,18 +120,18 @@ enum AccessArea {
         let file = KeyringFile(path: configuration.keyringPath)
         let given = try GossipKeySource.load(configuration.gossipKey, file: file).keyring
         var random = SystemRandomNumberGenerator()
-        // The identity comes last: a node that has one has all.
+        // Save the identity last, so that its presence means that the other files exist too.
         try file.save(given ?? Keyring(GossipKey(using: &random)))
         var identity = try NodeIdentity.found(node: configuration.nodeID, in: configuration.identityPath)
         identity.isFounder = true
         logger.notice(
-            "founded a secured cluster; add nodes with --peer, and approve those that wait with: sctl cluster admit",
+            "created a secured cluster; add nodes with --peer, and approve waiting nodes with: sctl cluster admit",
             metadata: ["cluster": "\(identity.own.cluster)"]
         )
         return identity
     }
 
-    /// A token, or the path of a file with one.
+    /// Parses `--join`, which is a token or the path of a token file.
     private static func token(_ configuration: DaemonConfiguration) throws -> JoinToken? {
         let text = configuration.joinToken
         guard !text.isEmpty else { return nil }
@@ -141,10 +146,10 @@ enum AccessArea {
         _ configuration: DaemonConfiguration,
         _ peers: [HostPort],
         _ logger: Logger
-    ) throws -> ClusterEntry {
+    ) throws -> ClusterJoiner {
         // All nodes of a cluster have their API on the same port.
         let port = HostPort(configuration.grpcAddress)?.port ?? DaemonConfiguration.defaultPort
-        return ClusterEntry(
+        return ClusterJoiner(
             node: configuration.nodeID,
             addresses: peers.map { HostPort(host: $0.host, port: port).description },
             token: try token(configuration),
@@ -156,14 +161,15 @@ enum AccessArea {
 }
 
 extension AccessParts {
-    /// The parts of a secured cluster; nil for an open one.
+    /// Creates the access control components; nil in an open cluster.
     init?(_ context: DaemonContext, _ cluster: ClusterOperations, events: EventLog) {
         guard let identity = context.identity else { return nil }
         let records = AccessRecords(store: cluster.store)
         let bridge = context.configuration.bridge
         context.problems.register(.node) {
             let revoked =
-                "this node was removed, or another host took its name; to join again, start it with an empty data directory"
+                "this node was removed or replaced by another node with the same name; "
+                + "to join again, start it with an empty data directory"
             return records.isRevoked(identity.fingerprint) ? [revoked] : []
         }
         self.init(
@@ -190,16 +196,16 @@ extension AccessParts {
     }
 }
 
-/// Who may use the API, and for what.
+/// The API's authorizer and permission checks.
 struct AccessControl: Sendable {
     var authorizer: any RPCAuthorizer
     var permissions = Permissions()
     /// nil in an open cluster.
     var access: AccessParts?
-    /// nil in a secured cluster, and in one with certificates that people made.
+    /// nil if the cluster is secured or uses certificates that the operator provides.
     var securing: ClusterSecuring?
 
-    /// - Parameter subnet: this node's; nil while it has none.
+    /// - Parameter subnet: Returns this node's subnet, or nil if it has none yet.
     init(
         _ context: DaemonContext,
         _ access: AccessParts?,
@@ -209,7 +215,7 @@ struct AccessControl: Sendable {
     ) {
         let (configuration, logger) = (context.configuration, context.logger("api"))
         guard let access else {
-            authorizer = KeepContainersOut(events: events, logger: logger) {
+            authorizer = OpenClusterAuthorizer(events: events, logger: logger) {
                 configuration.containerAccess ? nil : subnet()
             }
             permissions.policy = context.privilegePolicy
@@ -225,15 +231,15 @@ struct AccessControl: Sendable {
             }
             return
         }
-        let members = MembersOnly(configuration, access, store: cluster.store, events: events, logger: logger)
+        let members = ClusterAuthorizer(configuration, access, store: cluster.store, events: events, logger: logger)
         authorizer = members
-        // Strangers do not come so far.
+        // The authorizer has already rejected unauthenticated clients.
         permissions = Permissions(roles: { members.role(of: $0) ?? .view }, policy: context.privilegePolicy)
         self.access = access
     }
 }
 
-extension MembersOnly {
+extension ClusterAuthorizer {
     fileprivate init(
         _ configuration: DaemonConfiguration,
         _ access: AccessParts,
@@ -246,7 +252,7 @@ extension MembersOnly {
             isRevoked: { access.credentials.refuses($0, $1) },
             acceptedNodes: AcceptedNodes { store.revision },
             isTrustedContainer: { address in
-                // Only subnets of nodes: the rest of their network may be other hosts'.
+                // Trust only the nodes' subnets. The rest of the container network may belong to other hosts.
                 configuration.containerAccess
                     && store.subnetClaims.contains { $0.subnet.contains(address) && $0.subnet.gateway != address }
             },

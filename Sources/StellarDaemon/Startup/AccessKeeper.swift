@@ -8,11 +8,11 @@ import StellarStore
 import StellarSystem
 import Synchronization
 
-/// What a node does about access while it runs.
+/// Runs the background tasks of access control, such as certificate renewal and gossip key rotation.
 struct AccessKeeper: ServiceLifecycle.Service {
     /// How long a new cluster admits hosts of connected private networks without approval, in seconds.
     private static let initialWindow: Int64 = 15 * 60
-    /// A clock can jump past the end of the certificate at any time.
+    /// The period is short because the clock can jump past the certificate's expiry at any time.
     private static let period = Duration.seconds(5)
 
     var context: DaemonContext
@@ -26,7 +26,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
         guard let parts else {
             await cancelWhenGracefulShutdown {
                 await securing?.followOthers(
-                    with: controller("cannot follow the secured nodes", interval: ClusterSecuring.period)
+                    with: controller("cannot switch this node to secured mode", interval: ClusterSecuring.period)
                 )
             }
             return try await gracefulShutdown()
@@ -87,7 +87,7 @@ struct AccessKeeper: ServiceLifecycle.Service {
     /// Creates the key of revision ids if the cluster has none. A node with peers first waits for their records.
     private func createRevisionKey(_ parts: AccessParts) async {
         let cluster = parts.gossipKeys.cluster
-        let controller = controller("cannot store the key of revision ids")
+        let controller = controller("cannot store the key for version ids")
         await controller.run {
             guard RevisionIDs(cluster.store).key == nil else { return controller.stop() }
             let hasPeers = await !cluster.gossip.peers().isEmpty
@@ -113,25 +113,27 @@ struct AccessKeeper: ServiceLifecycle.Service {
 
     private func keepGossipKeys(_ keys: GossipKeys) async {
         let dateCheck = controller("cannot reach the other nodes; check this node's date")
-        await controller("cannot change the gossip key").run(waitsFirst: true) {
+        await controller("cannot rotate the gossip key").run(waitsFirst: true) {
             try await keys.reconcile(dateCheck: dateCheck)
         }
     }
 
-    /// The last step still returns to the node that leads the change. That node changes the gossip key a second later.
+    /// Lets the last step's response reach the node that leads the rotation, which changes the gossip key a second
+    /// later.
     private static let stepRest = Duration.seconds(1)
-    /// The call that changes the authority still returns on a connection of before.
+    /// Lets the response to the rotation command reach its client on the old connection.
     private static let rotationRest = Duration.seconds(10)
 
-    /// A certificate is verified when a connection begins. After a change of the authority, clients have to show that they have one
-    /// of the new authority.
+    /// Closes old connections after a CA rotation. Certificates are verified only in the handshake, so clients must
+    /// reconnect with a certificate from the new CA.
     private func closeOld(after rotated: Alarm) async {
         while !Task.isCancelled {
             await rotated.wait()
-            // From here on, the old authority passes no handshake.
+            // From here on, handshakes with the old CA fail.
             _ = try? server.reloadCertificates()
             guard (try? await context.clock.sleep(for: Self.stepRest)) != nil else { return }
-            // A false node would fetch the new gossip key. A client without a name may be in the middle of its handshake.
+            // Otherwise an impostor node could fetch the new gossip key. A client without an identity may be
+            // mid-handshake.
             server.closeConnections { $0.transport == .tcp && $0.identity.map { $0.role == .node } ?? ($0.user == nil) }
             guard (try? await context.clock.sleep(for: Self.rotationRest)) != nil else { return }
             server.closeConnections { $0.certificate != nil }
@@ -147,7 +149,8 @@ struct AccessKeeper: ServiceLifecycle.Service {
         }
     }
 
-    /// A shell must not outlive its login. A node's connection outlives the certificate that it has renewed.
+    /// Disconnects clients with expired certificates, so that a shell cannot outlive its login. Nodes are exempt,
+    /// because their connections outlast renewals.
     private func closeExpired(_ clock: CertificateClock) {
         let now = clock.now.median
         server.closeConnections { $0.certificate?.expiry ?? now < now && $0.identity?.role != .node }

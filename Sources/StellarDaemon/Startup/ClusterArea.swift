@@ -7,7 +7,7 @@ import StellarRPC
 import StellarState
 import StellarStore
 
-/// This node among the others: gossip with its keys, and calls to other nodes.
+/// Sets up gossip, its keys, and the clients for other nodes.
 struct ClusterArea: Sendable {
     var gossip: NodeGossip
     var keys: GossipKeySource.Found
@@ -42,7 +42,7 @@ struct ClusterArea: Sendable {
         let left = try announcement.metadata(limit: limit).left
         if !left.isEmpty {
             logger.warning(
-                "the labels do not fit into what gossip carries (\(limit) bytes); other nodes do not see some of them",
+                "the node labels exceed the gossip size limit (\(limit) bytes); other nodes will not see these labels",
                 metadata: ["labels": "\(left.joined(separator: ","))"]
             )
         }
@@ -63,7 +63,7 @@ struct ClusterArea: Sendable {
         )
     }
 
-    /// What all nodes are asked for, and what changes something on all of them.
+    /// Creates the runner for cluster-wide operations.
     func operations(_ context: DaemonContext, _ store: ReplicatedStore) throws -> ClusterOperations {
         ClusterOperations(
             own: context.node,
@@ -75,12 +75,13 @@ struct ClusterArea: Sendable {
         )
     }
 
-    /// The stores of the other nodes, over connections of their own: those of other calls are closed when a call is late.
+    /// Creates the store's transport. It has dedicated connections, because a timeout in any other call closes the
+    /// shared ones.
     static func storeClients(_ context: DaemonContext, _ cluster: ClusterOperations) throws -> StoreClients {
         StoreClients(cluster: cluster, clients: try clients(context, cluster.store))
     }
 
-    /// What keeps slots from running twice.
+    /// Creates the leases that keep a replica from running on two nodes.
     func leases(_ context: DaemonContext, _ disk: StoreArea, _ cluster: ClusterOperations) throws -> Leases {
         Leases(
             own: context.node.id,
@@ -92,7 +93,7 @@ struct ClusterArea: Sendable {
         )
     }
 
-    /// What notices at once that another daemon is gone.
+    /// Creates the watcher that detects crashed peer daemons.
     func peerWatcher(_ context: DaemonContext, _ store: any StorePort) throws -> PeerWatcher {
         PeerWatcher(gossip: gossip, clients: try Self.clients(context, store), clock: context.clock)
     }
@@ -111,7 +112,7 @@ struct ClusterArea: Sendable {
         return clients
     }
 
-    /// Other nodes may send to this one from now on.
+    /// Binds the gossip port, and saves a new keyring.
     func bind(_ context: DaemonContext) async throws {
         try await gossip.bind(context.configuration)
         if keys.isNew, let keyring = keys.keyring { try keyringFile.save(keyring) }

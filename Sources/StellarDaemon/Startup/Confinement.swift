@@ -4,20 +4,21 @@ import StellarNet
 import StellarRuntime
 import StellarSystem
 
-/// Gives up the rights of root that the daemon and its helper programs never need, before it reads anything of a stranger.
+/// Drops the root privileges that the daemon and its helpers never need, before it reads any untrusted input.
 ///
-/// It keeps what makes containers' networks: that is much. Containers are not affected, because containerd starts them.
+/// Setting up container networks still needs many privileges. Containers are not affected, because containerd starts
+/// them.
 enum Confinement {
     static let capabilities: [Capability] = [
-        .chown, .dacOverride, .fowner, .kill,  // folders for containers, and the proxy
-        .fsetid, .setfcap, .mknod,  // everything that files in volumes may have
+        .chown, .dacOverride, .fowner, .kill,  // directories for containers, and the proxy
+        .fsetid, .setfcap, .mknod,  // file attributes in volumes
         .netAdmin, .netRaw, .sysAdmin,  // interfaces, iptables, network namespaces
-        .setgid, .setuid,  // the maps of user namespaces, and Caddy's user
-        .netBindService,  // names on port 53, the proxy on 80 and 443
-        .sysPtrace,  // the name of the program that has a port, in /proc; the socket of wireguard-go
+        .setgid, .setuid,  // user namespace maps, and Caddy's user
+        .netBindService,  // DNS on port 53, the proxy on 80 and 443
+        .sysPtrace,  // finding a port's process in /proc; the socket of wireguard-go
     ]
 
-    /// By purpose, as `systemd-analyze syscall-filter` groups them.
+    /// Grouped by purpose, as in `systemd-analyze syscall-filter`.
     static let bannedCalls = """
         adjtimex clock_adjtime clock_adjtime64 clock_settime clock_settime64 settimeofday stime
         delete_module finit_module init_module
@@ -32,16 +33,16 @@ enum Confinement {
     /// Set in the environment of the confined process.
     private static let mark = "STELLAR_CONFINED"
 
-    /// Does not return where the process was not confined yet: it starts again as the same process. Capabilities belong to
-    /// threads, and only a new program has none with more.
+    /// Confines the process and re-executes it, unless it is already confined. Capabilities are per thread, so only an
+    /// exec guarantees that no thread keeps the old ones.
     static func begin(_ logger: Logger) async {
         guard getenv(mark) == nil else { return }
-        // A kernel with the older kind of iptables loads its module only for who may load modules.
+        // Load modules first: with legacy iptables, the kernel autoloads them only for a process that may load modules.
         await HostModules.load()
         do { if !AppArmorProfile.isLoaded { try await AppArmorProfile.load() } } catch {
             logger.warning("cannot load the AppArmor profile for containers", metadata: ["reason": "\(error)"])
         }
-        // The memory of the daemon, of Caddy and of credential helpers has keys.
+        // Disable core dumps. The daemon, Caddy and credential helpers all hold keys in memory.
         var none = rlimit()
         setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &none)
         // `DirectoryOwner` changes only the user and the primary group.
@@ -52,7 +53,7 @@ enum Confinement {
         let kept = Capability.keep(capabilities + (HostMounts.areSeparate ? [.sysChroot] : []))
         for (what, number) in [("system calls", refused), ("capabilities", kept)] where number != 0 {
             let reason = String(cString: strerror(number))
-            logger.warning("the daemon keeps \(what) that it does not need", metadata: ["reason": "\(reason)"])
+            logger.warning("cannot drop the \(what) that the daemon does not need", metadata: ["reason": "\(reason)"])
         }
         execv(Disk.ownProgram, &arguments)
     }

@@ -37,7 +37,7 @@ struct ContainerGuards: ServiceLifecycle.Service, SandboxPort {
         context.resources.add { [sockets] in await sockets.close() }
     }
 
-    /// - Throws: where the slot would be less protected than its service says. It does not start then.
+    /// - Throws: An error if the replica would be less protected than its service specifies. It then does not start.
     func prepareSandbox(for slot: Slot) async throws {
         try await secrets.prepare(slot)
         if let socket = AppSocket(slot) { try await sockets.open(socket) }

@@ -7,14 +7,14 @@ import StellarRuntime
 import StellarSystem
 import UnixSignals
 
-/// The daemon: everything of one node, from its configuration.
+/// The Stellar daemon, which runs one node.
 ///
-/// It starts from the ground up: data directory, storage, ports (one that is taken ends it before it has touched the host),
-/// network, and then the services that run until it stops: reconcile loop, nameserver, gossip, API. They stop in the
-/// opposite order, in bounded time. Containers are not touched by either: a daemon that starts again finds them. It waits for no
-/// other node.
+/// It starts from the bottom up: the data directory, storage, ports, the network, and then the long-running services
+/// (reconcile loop, nameserver, gossip and API). A port conflict stops it before it changes the host. The services stop
+/// in reverse order, with a timeout. Containers keep running while the daemon is stopped, and it adopts them at the
+/// next start. It does not wait for other nodes.
 package struct Daemon: Sendable {
-    /// Every service ends by itself well within this; one that hangs must not keep the node from restarting.
+    /// The shutdown timeout. Services normally stop much sooner, but a stuck one must not block a restart.
     static let stopLimit = Duration.seconds(15)
 
     private let configuration: DaemonConfiguration
@@ -34,16 +34,16 @@ package struct Daemon: Sendable {
 
     /// Runs until SIGTERM or SIGINT, which leave the containers running, or SIGUSR1, which stops them first.
     ///
-    /// - Throws: ``StartError`` and the errors of the parts, each in one line that names the thing and the fix.
+    /// - Throws: ``StartError`` or a component's error, as one line that names the problem and the fix.
     package func run() async throws {
         ProcessMemory.returnLargeBuffers()
-        // A peer that goes away must not end the daemon: writing to it then fails with EPIPE instead.
+        // A closed connection must not kill the daemon. Writes fail with EPIPE instead.
         signal(SIGPIPE, SIG_IGN)
-        // It asks for certificates to be read again, once there are any (``ReloadService``).
+        // Ignore SIGHUP until ``ReloadService`` handles it by reloading the certificates.
         signal(SIGHUP, SIG_IGN)
         guard geteuid() == 0 else {
             throw StartError(
-                "stellar server makes bridges and network namespaces and needs root; run it with sudo",
+                "stellar server needs root to create bridges and network namespaces; run it with sudo",
                 status: .notPermitted
             )
         }
@@ -53,12 +53,13 @@ package struct Daemon: Sendable {
         let claims = try HostClaims(configuration)
         defer { claims.release() }
         var context = DaemonContext(configuration, logger: logger)
-        // A person may have to admit this node. Until then a signal ends the daemon at once: it has changed nothing.
+        // This may wait for an operator. A signal exits immediately here, which is safe because nothing has changed
+        // yet.
         context.identity = try await AccessArea.identity(context)
         if context.identity == nil, let warning = configuration.openWarning {
             context.logger("access").warning("\(warning)")
         }
-        // From here on a signal stops the daemon in order, also one that comes while it starts.
+        // From here on, a signal triggers a graceful shutdown, even during startup.
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint, .sigusr1)
         do {
             let parts = try await DaemonParts.make(context)
@@ -82,7 +83,7 @@ package struct Daemon: Sendable {
         await parts.runtime.guards.sockets.serve(
             with: APIArea.forApps(services, events: parts.runtime.reconciler.events, context)
         )
-        // From here on other nodes may know of this one, so that comes last of the ports; then the host is changed.
+        // Bind the gossip port last, because it makes this node visible to others. Only then change the host.
         try await parts.cluster.bind(context)
         try await parts.prepareHost()
         try await api.accept(context)
@@ -95,7 +96,7 @@ package struct Daemon: Sendable {
         until signals: UnixSignalsSequence,
         _ context: DaemonContext
     ) async throws {
-        // At debug it writes whole services into the log.
+        // At debug level, the service group dumps entire services into the log.
         var logger = context.logger("lifecycle")
         logger.logLevel = max(logger.logLevel, .info)
         var configuration = ServiceGroupConfiguration(

@@ -3,16 +3,16 @@ import StellarCore
 import StellarState
 import StellarSystem
 
-/// What every area of the daemon is built with.
+/// The configuration and shared dependencies of all daemon components.
 struct DaemonContext: Sendable {
     var configuration: DaemonConfiguration
     var problems = Problems()
-    /// What is probably not intended, but leaves the node healthy.
+    /// Conditions that are probably unintended, but leave the node healthy.
     var warnings = Problems()
     var resources = OpenResources()
     let clock = HostClock.system
     let restart = Restart()
-    /// Who this node is in a secured cluster; nil in any other.
+    /// This node's identity; nil unless the cluster is secured.
     var identity: NodeIdentity?
     private let logger: Logger
 
@@ -30,7 +30,7 @@ struct DaemonContext: Sendable {
         )
     }
 
-    /// A logger like the daemon's for one area: `stellar.AREA`.
+    /// Returns a logger with the label `stellar.AREA`.
     func logger(_ area: String) -> Logger {
         Logger(label: "stellar.\(area)") { [configuration] in StandardErrorLog(label: $0, configuration) }
     }
@@ -44,5 +44,5 @@ struct DaemonContext: Sendable {
 
     var privilegePolicy: PrivilegePolicy { PrivilegePolicy(allowedMounts: configuration.allowedMounts) }
 
-    var helperPrograms: HelperPrograms { HelperPrograms(dataDirectory: configuration.dataDirectory) }
+    var helperPrograms: HelperBinaries { HelperBinaries(dataDirectory: configuration.dataDirectory) }
 }

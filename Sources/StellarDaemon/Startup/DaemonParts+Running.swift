@@ -8,10 +8,10 @@ import StellarState
 import StellarStore
 
 extension DaemonParts {
-    /// Changes the host: bridge, firewall, folders, and the containers that an earlier run left.
+    /// Sets up the bridge, firewall and directories, and adopts the containers of an earlier run.
     func prepareHost() async throws {
         do { try context.helperPrograms.install() } catch {
-            // The node is still useful, and reports what the missing programs prevent.
+            // The node still works, and reports the features that the missing helpers break.
             context.logger("runtime").error("\(Cause(of: error).message)")
         }
         try await network.prepare(context)
@@ -20,11 +20,12 @@ extension DaemonParts {
         await runtime.volumes.recover()
         try await runtime.reconciler.load()
         await network.nodeNetwork.onSubnetChange { [runtime] in try await runtime.reconciler.readdress() }
-        // Before the API, so that the first container finds a node that is alone, or comes back, ready; the nameserver too.
+        // Load before the API opens, so that a single or restarted node's network and nameserver are ready for the
+        // first container.
         try await network.nodeNetwork.load()
     }
 
-    /// - Returns: What runs until the daemon stops, in the order in which it starts.
+    /// Returns the long-running services in start order.
     func start(_ api: APIService) throws -> [any ServiceLifecycle.Service] {
         let (store, directory, gossip) = (disk.store, disk.directory, cluster.gossip)
         let names = RemoteNames(
@@ -38,7 +39,7 @@ extension DaemonParts {
         )
         let peerWatcher = try cluster.peerWatcher(context, store)
         let trust = StoreTrust(context.configuration, isEncrypted: cluster.keys.keyring != nil)
-        // What ran when the daemon stopped likely runs: the proxy goes on with it from the first moment.
+        // Replicas that ran when the daemon stopped probably still do, so route to them from the start.
         names.readAll()
         runtime.reconciler.announceKnown()
         return [

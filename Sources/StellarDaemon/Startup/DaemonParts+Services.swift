@@ -3,7 +3,7 @@ import StellarCore
 import StellarRPC
 import StellarState
 
-/// The services behind the API.
+/// The gRPC services of the API.
 extension DaemonParts {
     var services: [RPCService] {
         let openWarning = control.permissions.isOpen ? [context.configuration.openWarning].compactMap(\.self) : []
@@ -34,7 +34,7 @@ extension DaemonParts {
         ]
     }
 
-    /// Nodes, networks, names and the store.
+    /// The services for nodes, networks, DNS and the store.
     private func clusterServices(_ health: HealthService) -> [RPCService] {
         let (runtime, allowsForeign) = (runtime.runtime, context.configuration.foreignRecords)
         return [
@@ -63,7 +63,7 @@ extension DaemonParts {
 
     private var proxyService: ProxyService { ProxyService(proxy: traffic.proxy, cluster: operations) }
 
-    /// Apps, and what people do inside of their replicas.
+    /// The services for apps and their replicas.
     private var appServices: [RPCService] {
         [
             NodeService(
@@ -104,7 +104,7 @@ extension DaemonParts {
         )
     }
 
-    /// For other nodes alone.
+    /// The services that only other nodes call.
     private func nodeServices(_ health: HealthService) -> [RPCService] {
         let reconciler = runtime.reconciler
         return [

@@ -7,14 +7,13 @@ import StellarRuntime
 import StellarState
 import StellarStore
 
-/// All parts of the daemon, connected with each other. Making them changes nothing outside of the data directory.
+/// All daemon components, wired together. Creating them changes nothing outside the data directory.
 struct DaemonParts: Sendable {
     var context: DaemonContext
     var cluster: ClusterArea
     var disk: StoreArea
     var network: NetworkArea
     var runtime: RuntimeArea
-    /// What all nodes are and say.
     var operations: ClusterOperations
     var traffic: NodeTraffic
     var storeClients: StoreClients
@@ -124,8 +123,8 @@ struct DaemonParts: Sendable {
         return addresses
     }
 
-    private static func proxyParts(_ configuration: DaemonConfiguration) -> ProxyParts {
-        ProxyParts(
+    private static func proxyParts(_ configuration: DaemonConfiguration) -> ProxyProcesses {
+        ProxyProcesses(
             stateDirectory: "\(configuration.stateDirectory)/proxy",
             dataDirectory: "\(configuration.dataDirectory)/proxy",
             ownProgram: Disk.ownProgram

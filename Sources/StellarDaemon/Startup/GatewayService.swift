@@ -27,7 +27,7 @@ struct GatewayService: ServiceLifecycle.Service {
         context = parts.context
         proxy = parts.traffic.proxy
         cache = parts.traffic.cache
-        let rule = MembersOnly(rolesOnlyWith: parts.runtime.reconciler.events, logger: context.logger("api"))
+        let rule = ClusterAuthorizer(rolesOnlyWith: parts.runtime.reconciler.events, logger: context.logger("api"))
         gateway = Gateway(
             dispatcher: RPCDispatcher(services: services, authorizer: rule, requestCheck: RequestCheck()),
             backend: Backend(node: context.node.id, store: parts.disk.store, tokens: parts.bearerTokens),

@@ -1,23 +1,23 @@
 import Glibc
 import StellarRPC
 
-/// What one daemon alone may work on, held while it runs. The kernel gives it up with the process, however that ends.
+/// Exclusive locks on the host resources that a daemon uses. The kernel releases them when the process exits.
 ///
-/// Directories are held by an flock(2) on `lock` in them. A bridge, and the containers of a namespace of containerd, have
-/// no file of ours: they are held by an abstract unix socket named after them (unix(7)), which belongs to a network
-/// namespace as the bridge does.
+/// A directory is locked with flock(2) on the `lock` file in it. The bridge and the containerd namespace have no such
+/// file, so each is locked by binding an abstract Unix socket with its name (unix(7)). Like the bridge, these sockets
+/// are scoped to the network namespace.
 final class HostClaims {
     private var descriptors: [Int32] = []
 
-    /// - Throws: ``StartError``, which names what another daemon has, and the flag to choose another.
+    /// - Throws: ``StartError``, which names the resource that is in use and the flag that selects another one.
     init(_ configuration: DaemonConfiguration) throws {
         do {
             try claim(directory: configuration.dataDirectory, "DataDir", flag: "--data-dir")
             try claim(directory: configuration.stateDirectory, "StateDir", flag: "--state-dir")
-            try claim(name: "bridge/\(configuration.bridge)", "the bridge \(configuration.bridge)", flag: "--bridge")
+            try claim(name: "bridge/\(configuration.bridge)", "bridge \(configuration.bridge)", flag: "--bridge")
             try claim(
                 name: "containerd/\(configuration.containerdAddress)/\(configuration.namespace)",
-                "the namespace \(configuration.namespace) of the containerd at \(configuration.containerdAddress)",
+                "containerd namespace \(configuration.namespace) at \(configuration.containerdAddress)",
                 flag: "--namespace"
             )
         } catch {
@@ -51,19 +51,19 @@ final class HostClaims {
         descriptors.append(descriptor)
         guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
             throw StartError(
-                "another stellar works on \(member) \(directory); stop it, or set another one with \(flag)"
+                "another Stellar daemon is using \(member) \(directory); stop it, or choose another with \(flag)"
             )
         }
     }
 
     private func claim(name: String, _ thing: String, flag: String) throws {
         let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue), 0)
-        guard descriptor >= 0 else { throw StartError("cannot make a socket: \(String(cString: strerror(errno)))") }
+        guard descriptor >= 0 else { throw StartError("cannot create a socket: \(String(cString: strerror(errno)))") }
         descriptors.append(descriptor)
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
         let offset = MemoryLayout<sockaddr_un>.size - MemoryLayout.size(ofValue: address.sun_path)
-        // A name that is too long is cut at its front: its end is what makes it unique.
+        // Truncate a long name at the front, because its end is what makes it unique.
         let bytes = [0] + Array("stellar/".utf8) + name.utf8.suffix(MemoryLayout.size(ofValue: address.sun_path) - 9)
         withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: bytes) }
         let isBound = withUnsafePointer(to: &address) { pointer in
@@ -73,9 +73,9 @@ final class HostClaims {
         }
         guard isBound else {
             guard errno == EADDRINUSE else {
-                throw StartError("cannot claim \(thing): \(String(cString: strerror(errno)))")
+                throw StartError("cannot lock \(thing): \(String(cString: strerror(errno)))")
             }
-            throw StartError("another stellar works on \(thing); stop it, or set another one with \(flag)")
+            throw StartError("another Stellar daemon is using \(thing); stop it, or choose another with \(flag)")
         }
     }
 }

@@ -10,14 +10,15 @@ import StellarStore
 import StellarSystem
 import UnixSignals
 
-/// The reconcile loop and the commands that an earlier run left, until the daemon stops. Containers go on without it.
+/// Runs the reconcile loop, and ends the commands that an earlier run left behind. Containers keep running when it
+/// stops.
 struct ReconcileService: Service {
     var controlPlane: ControlPlane
     var runtime: ContainerRuntime
 
     func run() async throws {
         let (signals, continuation) = AsyncStream.makeStream(of: RuntimeSignal.self)
-        // Without containerd there are no events: the log should say so at once.
+        // If containerd is down there are no events, so resynchronize now to log that immediately.
         continuation.yield(.resynchronize)
         let events = runtime.events()
         await cancelWhenGracefulShutdown {
@@ -34,7 +35,7 @@ struct ReconcileService: Service {
                     continuation.finish()
                 }
                 group.addTask { await controlPlane.run(events: signals) }
-                group.addTask { try? await runtime.endLeftCommands() }
+                group.addTask { try? await runtime.killOrphanedCommands() }
             }
         }
     }
@@ -49,7 +50,7 @@ struct ImageUpkeep: Service {
     }
 }
 
-/// Gives memory back that requests needed for a moment.
+/// Periodically returns freed memory to the OS.
 struct MemoryService: Service {
     private static let period = Duration.seconds(10)
 
@@ -58,7 +59,7 @@ struct MemoryService: Service {
     }
 }
 
-/// Passes messages of programs to the other nodes.
+/// Forwards published messages to the other nodes.
 struct MessageService: Service {
     var bus: MessageBus
     var cluster: ClusterOperations
@@ -68,8 +69,7 @@ struct MessageService: Service {
     }
 }
 
-/// Commits writes to the store. It is the first to start and the last to stop, as every other service may write until its
-/// end.
+/// Commits writes to the store. It starts first and stops last, because other services may write until they stop.
 struct StoreService: Service {
     var store: ReplicatedStore
 
@@ -78,8 +78,8 @@ struct StoreService: Service {
     }
 }
 
-/// Keeps the store and those of other nodes the same. When the daemon stops, it hands this node's last writes to another
-/// node; so it stops before gossip, which knows the others.
+/// Syncs the store with other nodes. At shutdown it hands this node's last writes to another node, so it must stop
+/// before gossip does.
 struct StoreSynchronizationService: Service {
     var store: ReplicatedStore
     var gossip: NodeGossip
@@ -92,7 +92,7 @@ struct StoreSynchronizationService: Service {
     }
 }
 
-/// Gossip, until the daemon stops and has left the cluster, or until a person requests it to leave.
+/// Runs gossip until the daemon stops or an operator makes the node leave the cluster.
 struct GossipService: Service {
     var gossip: NodeGossip
 
@@ -100,7 +100,7 @@ struct GossipService: Service {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask {
                 try await gossip.run()
-                // A node that left stays out until the next start; the daemon goes on.
+                // A node that left stays out until its next start, but the daemon keeps running.
                 try? await gracefulShutdown()
             }
             group.addTask {
@@ -112,9 +112,10 @@ struct GossipService: Service {
     }
 }
 
-/// The API, on TCP and on the unix socket. It is the last to start and the first to stop.
+/// Serves the API on TCP and on the Unix socket. It starts after the core services and stops before them.
 struct APIService: Service {
-    /// Calls under way end in this time; a create goes on in the reconcile loop, or at the next start.
+    /// The time that running calls get to finish. An interrupted deploy continues in the reconcile loop or at the next
+    /// start.
     static let grace = Duration.seconds(3)
 
     var servers: [RPCServer]
@@ -138,8 +139,7 @@ struct APIService: Service {
     }
 }
 
-/// SIGHUP: certificates are read again at once, and what is wrong with them is in the log. They are also read by themselves
-/// when their files changed and a client comes.
+/// Reloads the TLS certificates on SIGHUP, and logs any errors. Changed files are also reloaded when a client connects.
 struct ReloadService: Service {
     var server: RPCServer
     var logger: Logger
@@ -148,10 +148,10 @@ struct ReloadService: Service {
         for await _ in await UnixSignalsSequence(trapping: .sighup).cancelOnGracefulShutdown() {
             do {
                 let found = try server.reloadCertificates()
-                logger.info(found ? "SIGHUP: read the TLS files again" : "SIGHUP: there is nothing to read again")
+                logger.info(found ? "SIGHUP: reloaded the TLS files" : "SIGHUP: no TLS files to reload")
             } catch {
                 logger.error(
-                    "SIGHUP: the TLS files cannot be used; the ones before stay in use",
+                    "SIGHUP: cannot load the TLS files; keeping the previous ones",
                     metadata: ["error": "\(error)"]
                 )
             }
@@ -159,7 +159,7 @@ struct ReloadService: Service {
     }
 }
 
-/// Takes up the records that other nodes made.
+/// Applies DNS records that were created on other nodes.
 struct RecordService: Service {
     var directory: ServiceDirectory
 
@@ -168,7 +168,7 @@ struct RecordService: Service {
     }
 }
 
-/// Leads published ports to the replicas that run. They stay when the daemon stops.
+/// Forwards published ports to the running replicas. The rules stay when the daemon stops.
 struct PortKeeper: Service {
     var ports: NodePorts
 
@@ -186,7 +186,7 @@ struct ServiceAddressKeeper: Service {
     }
 }
 
-/// Keeps the proxy running, with what it needs to know of replicas. It goes on when the daemon stops.
+/// Keeps the proxy running and its routes up to date. The proxy keeps running when the daemon stops.
 struct ProxyKeeper: Service {
     var proxy: NodeProxy
 
@@ -195,8 +195,8 @@ struct ProxyKeeper: Service {
     }
 }
 
-/// Keeps the node's subnet, the routes to the other nodes' containers, and the nameserver, until the daemon stops. All three
-/// stay on the host.
+/// Maintains the node's subnet, the routes to other nodes' containers, and the nameserver. All three stay in place when
+/// the daemon stops.
 struct NetworkKeeper: Service {
     var network: NodeNetwork
 

@@ -5,16 +5,17 @@ import StellarNet
 import StellarState
 import StellarSystem
 
-/// The containers' network: bridge and firewall, this node's subnet, routes to the other nodes, the nameserver.
+/// Sets up the container network: the bridge, firewall, subnet, routes to other nodes, and nameserver.
 struct NetworkArea: Sendable {
     var network: ContainerNetwork
     var nameserver: NodeNameserver
     var nodeNetwork: NodeNetwork
     var files: HostFiles
-    /// Those of API, gossip and overlay. The overlay's belongs to no process, and is open only beside other nodes.
+    /// The API, gossip and overlay ports. The overlay port has no owning process, and is open only if there are other
+    /// nodes.
     var ownPorts: [(transport: PublishedPort.Transport, number: Int)]
 
-    /// The program of this host that has a port.
+    /// Returns the name of the host process that is using a port.
     var portHolder: @Sendable (PublishedPort) -> String? {
         { [network, ownPorts] port in
             let isOwn = ownPorts.contains { $0 == port.transport && port.ports.contains(UInt16(clamping: $1)) }
@@ -26,7 +27,7 @@ struct NetworkArea: Sendable {
         }
     }
 
-    /// Nothing of the host is changed before ``prepare(_:)``.
+    /// Creates the components. The host is not changed until ``prepare(_:)`` is called.
     static func make(_ context: DaemonContext, _ disk: StoreArea, gossip: NodeGossip) async throws -> NetworkArea {
         let network = try network(context)
         let nameserver = try nameserver(disk, context)
@@ -127,27 +128,28 @@ struct NetworkArea: Sendable {
         return ContainerNetwork(settings, logger: context.logger("network"))
     }
 
-    /// Changes the host: bridge, firewall, and what follows from the node's subnet.
+    /// Sets up the bridge, the firewall, and the settings that depend on the node's subnet.
     func prepare(_ context: DaemonContext) async throws {
         do {
             try await network.prepare()
         } catch let error as NetworkError {
-            // Each create that needs a network retries and reports it; loopback-only containers work.
+            // Each container that needs the network retries this and reports the error. Loopback-only containers still
+            // work.
             context.logger("network").error("network not ready", metadata: ["reason": "\(error.message)"])
         }
     }
 
-    /// The configured resolvers for other names; none where the host's own are used.
+    /// Returns the configured upstream resolvers. Empty means that the host's resolvers are used.
     private static func upstreams(_ configuration: DaemonConfiguration, _ store: any StorePort) throws -> [DNSUpstream]
     {
         let gateways = store.subnetClaims.compactMap(\.subnet.gateway?.description)
         return try configuration.upstreamDNSAddress.split(separator: ",").map { text in
             let text = String(text.filter { $0 != " " })
             guard let upstream = DNSUpstream(text) else {
-                throw StartError("UpstreamDNSAddr: \"\(text)\" is not host:port")
+                throw StartError("UpstreamDNSAddr: invalid address \"\(text)\": expected host:port")
             }
             guard !gateways.contains(upstream.host) else {
-                throw StartError("UpstreamDNSAddr: \(upstream) is a node's own nameserver; name another resolver")
+                throw StartError("UpstreamDNSAddr: \(upstream) is a node's own nameserver; use another resolver")
             }
             return upstream
         }

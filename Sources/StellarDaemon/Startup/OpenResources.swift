@@ -1,6 +1,6 @@
 import Synchronization
 
-/// What has to be closed when the daemon ends, also when it fails in the middle of its start: the last opened first.
+/// Closes resources in reverse order when the daemon exits, including after a failed start.
 final class OpenResources: Sendable {
     private let closing = Mutex<[@Sendable () async -> Void]>([])
 

@@ -2,9 +2,9 @@ import Glibc
 import StellarSystem
 import Synchronization
 
-/// Lets the daemon stop in order and start again as the same process, with the same arguments.
+/// Restarts the daemon: it shuts down gracefully, and then re-executes itself with the same arguments.
 final class Restart: Sendable {
-    /// The response of the call that asked for it is on its way.
+    /// Gives the response to the requesting call time to be sent.
     private static let delay = Duration.milliseconds(200)
 
     private let isRequested = Mutex(false)

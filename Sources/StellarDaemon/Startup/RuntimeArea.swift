@@ -7,7 +7,7 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// The containers of this node: containerd, and the control plane that acts on it.
+/// Sets up the containerd client and the control plane that manages this node's containers.
 struct RuntimeArea: Sendable {
     var runtime: ContainerRuntime
     var port: ContainerdPort

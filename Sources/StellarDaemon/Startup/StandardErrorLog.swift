@@ -3,28 +3,28 @@ package import Logging
 import StellarCore
 import StellarState
 
-/// The daemon's log: one line per message on standard error.
+/// A log handler that writes one line per message to standard error.
 ///
 ///     2026-11-22T16:40:07+01:00 info stellar.reconcile process ended slot=demo.web.0 reason="it ended with status 1"
 ///
-/// or, as JSON, an object with `time`, `level`, `part`, `message` and a member for each value.
+/// In JSON format, each line is an object with `time`, `level`, `part`, `message` and one member per metadata value.
 package struct StandardErrorLog: LogHandler {
-    /// Messages below this are dropped.
+    /// Messages below this level are dropped.
     package var logLevel: Logger.Level
-    /// Written with every message.
+    /// Metadata that is added to every message.
     package var metadata: Logger.Metadata = [:]
     private let label: String
 
     private let isJSON: Bool
 
-    /// A handler for the logger of this label, as the configuration says.
+    /// Creates a handler with the configured log level and format.
     package init(label: String, _ configuration: DaemonConfiguration) {
         self.label = label
         logLevel = configuration.debug ? .debug : Logger.Level(rawValue: configuration.logLevel.rawValue) ?? .info
         isJSON = configuration.logFormat == .json
     }
 
-    /// Says why the program ends, one line per problem.
+    /// Prints a fatal error to standard error, with `stellar: ` before each line.
     package static func fatal(_ message: String) {
         for line in message.split(separator: "\n") {
             let bytes = Array("stellar: \(line)\n".utf8)
@@ -32,7 +32,7 @@ package struct StandardErrorLog: LogHandler {
         }
     }
 
-    /// A value that every message carries.
+    /// Accesses a metadata value that is added to every message.
     package subscript(metadataKey key: String) -> Logger.Metadata.Value? {
         get { metadata[key] }
         set { metadata[key] = newValue }
@@ -54,7 +54,7 @@ package struct StandardErrorLog: LogHandler {
         } else {
             line = "\(time) \(event.level) \(label) \(event.message)"
             for (key, value) in all { line += " \(key)=\(Self.quoted("\(value)"))" }
-            // Strangers choose parts of it, and people read it on terminals.
+            // Untrusted clients control parts of the line, so replace characters that could affect a terminal.
             let controls: [Unicode.GeneralCategory] = [.control, .lineSeparator, .paragraphSeparator]
             line = String(
                 String.UnicodeScalarView(
@@ -63,7 +63,7 @@ package struct StandardErrorLog: LogHandler {
             )
         }
         let bytes = Array("\(line)\n".utf8)
-        // One write per line keeps lines of several threads whole; what cannot be written is lost, as logs are.
+        // A single write keeps lines from different threads intact. Write errors are ignored.
         _ = write(STDERR_FILENO, bytes, bytes.count)
     }
 

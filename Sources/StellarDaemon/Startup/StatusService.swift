@@ -17,8 +17,8 @@ struct StatusService: ServiceLifecycle.Service {
     var clock: HostClock
     var logger: Logger
 
-    /// How long the first reports wait for another node and its clock. A new node whose own clock is a year ahead would move the
-    /// stamps of all nodes by a year.
+    /// How long the first status reports wait to learn another node's clock. Otherwise a new node whose clock is a year
+    /// ahead would advance the timestamps of all nodes by a year.
     private static let clockLimit = Duration.seconds(5)
 
     func run() async throws {

@@ -22,7 +22,7 @@ struct StoreArea: Sendable {
             throw StartError(
                 "\(error.message). Nothing was changed. Use the earlier version to save your apps and volumes, "
                     + "then start this version with an empty data directory, which removes the old containers. "
-                    + "See \"Move from a development version\" in Docs/Operations.md",
+                    + "See \"Move from a development version\" in Docs/Guides/Upgrading.md",
                 status: .badConfiguration
             )
         }
@@ -47,7 +47,7 @@ struct StoreArea: Sendable {
         let directory = ServiceDirectory(store: store)
         for name in directory.load() {
             context.logger("store").error(
-                "cannot decode stored nameserver records; they are left as they are",
+                "cannot decode stored nameserver records; leaving them unchanged",
                 metadata: ["name": "\(name)"]
             )
         }
@@ -60,7 +60,7 @@ struct StoreArea: Sendable {
         )
     }
 
-    /// What people should know of a store that works.
+    /// Returns the problems of a writable store, such as quarantined writes and clock skew.
     static func problems(of store: ReplicatedStore) -> [String] {
         let quarantined = store.snapshot().quarantined.count
         return [
@@ -70,8 +70,8 @@ struct StoreArea: Sendable {
         ].compactMap { $0 }
     }
 
-    /// Notes the name of the node in its data directory, and refuses a directory of another node: none of that node's apps
-    /// would be this node's, and all their containers would end.
+    /// Records the node's name in the data directory, and refuses a directory that belongs to another node. Under the
+    /// wrong name, the daemon would stop all of that node's containers.
     private static func claim(_ database: Database, _ configuration: DaemonConfiguration) async throws {
         let (key, own) = ("node", configuration.nodeID)
         let found = try await database.read { try Buckets($0).value(key, in: StoreBucket.store) }
@@ -82,8 +82,8 @@ struct StoreArea: Sendable {
             return
         }
         throw StartError(
-            "DataDir: \(configuration.dataDirectory) belongs to the node \(name), and this one is named \(own); start it with "
-                + "--node-name \(name), or set another directory with --data-dir",
+            "DataDir: \(configuration.dataDirectory) belongs to node \(name), but this node is named \(own); "
+                + "start it with --node-name \(name), or set another directory with --data-dir",
             status: .badConfiguration
         )
     }

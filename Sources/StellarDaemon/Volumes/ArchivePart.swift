@@ -4,6 +4,6 @@ import StellarRuntime
 /// One message of an archive that a client uploads.
 enum ArchivePart: Sendable {
     case data(ByteBuffer)
-    /// With the checksum of all data, if the sender has one.
+    /// The end of the archive, with the checksum of all data if the sender has one.
     case end(ContentDigest?)
 }

@@ -188,7 +188,7 @@ struct HostVolumes: VolumePort {
         }
         let digest = hasher.finish()
         guard hasEndMarker, hasEnded, expected ?? digest == digest else {
-            throw Cause(.dataLoss, "the archive is not complete")
+            throw Cause(.dataLoss, "the archive is incomplete")
         }
     }
 }

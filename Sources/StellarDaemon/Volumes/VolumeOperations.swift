@@ -72,9 +72,9 @@ struct VolumeOperations: Sendable {
             }
         }
         guard let status = try await keeper.disk.volumes(of: id.app).first(where: { $0.volume == id }) else {
-            throw ClusterError(.notFound, "\(own) has no data of volume \(id) (see: sctl volumes list)")
+            throw ClusterError(.notFound, "\(own) has no data for volume \(id) (see: sctl volumes list)")
         }
-        // The disk may have a mark that has not reached the store.
+        // The volume may be marked as privileged on disk before the store shows it.
         try status.checkAccess(by: Requester.current)
         let digest = try await host.pack(id) { bytes in
             try await responses.send(.with { $0.data = Data(bytes.readableBytesView) })

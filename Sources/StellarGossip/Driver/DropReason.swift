@@ -1,34 +1,34 @@
 /// Why an incoming or outgoing message was dropped.
 package enum DropReason: String, Sendable, Hashable, CaseIterable {
-    /// The cluster name is another one, missing, or unexpected.
+    /// The cluster label is different, missing or unexpected.
     case label
-    /// It is not encrypted, encrypted with an unknown key, or altered.
+    /// The message is unencrypted, encrypted with an unknown key, or was tampered with.
     case key
     /// The checksum does not match.
     case checksum
-    /// It is not a memberlist message.
+    /// The data is not a memberlist message.
     case notGossip
-    /// It is longer, more deeply nested or has more parts than the limits allow.
+    /// The message exceeds a limit on size, nesting depth or number of parts.
     case tooLarge
     /// A node with more than 512 bytes of metadata.
     case metadata
     /// A node whose name is empty, too long, not UTF-8, or has control characters.
     case name
-    /// The nodes have no common version of the protocol.
+    /// The nodes have no protocol version in common.
     case version
-    /// An alive message with an invalid address, range of versions or proof of its key.
+    /// An alive message with an invalid address, version range or key proof.
     case unsound
     /// Too many streams are open.
     case streamLimit
-    /// A stream exceeded its time-out.
+    /// A stream timed out.
     case streamTimeout
-    /// A stream brought a message that is not a request, or not the response to one.
+    /// A stream carried a message that is neither a request nor the expected response.
     case unexpected
     /// A message that is too long for a datagram, or cannot be encrypted.
     case notSendable
-    /// The kernel could not send it: no route, no buffer, refused by a firewall.
+    /// The kernel could not send the datagram: no route, no buffer space, or blocked by a firewall.
     case sendFailed
-    /// Datagrams to a node are lost, although it answers on streams.
+    /// Datagrams to a node are being lost, although the node responds over TCP.
     case datagramsLost
 
     init(_ error: WireError) {
@@ -43,33 +43,34 @@ package enum DropReason: String, Sendable, Hashable, CaseIterable {
         }
     }
 
-    /// The meaning and the remedy, for the log.
+    /// A log-friendly description of the problem and how to fix it.
     var explanation: String {
         switch self {
         case .label:
-            "its cluster name is not this node's; start all nodes of a cluster with the same --cluster-name"
+            "the cluster name does not match; start all nodes with the same --cluster-name"
         case .key:
-            "it is not encrypted with a key of this node; compare the keys (sctl cluster keys list, --gossip-key)"
-        case .checksum: "the checksum does not match: it was altered in transit"
-        case .notGossip: "it is not a memberlist message; another program sends to this port"
-        case .tooLarge: "it is longer, more deeply nested or has more parts than any real message"
-        case .metadata: "it has a node with more than \(WireLimits.metadata) bytes of metadata"
+            "the message is not encrypted with any of this node's keys; "
+                + "compare the keys (sctl cluster keys list, --gossip-key)"
+        case .checksum: "the checksum does not match: the message was altered in transit"
+        case .notGossip: "not a memberlist message; another process is sending to this port"
+        case .tooLarge: "the message is too long, is nested too deeply or has too many parts"
+        case .metadata: "a node in the message has more than \(WireLimits.metadata) bytes of metadata"
         case .name:
-            "it has a node whose name is empty, over \(WireLimits.name) bytes, not UTF-8, or has control characters"
-        case .version: "the nodes have no common version of the protocol"
-        case .unsound: "it has a node with an invalid address, range of versions or proof of its key"
+            "a node name is empty, longer than \(WireLimits.name) bytes, not UTF-8, or contains control characters"
+        case .version: "the nodes have no protocol version in common"
+        case .unsound: "a node in the message has an invalid address, version range or key proof"
         case .streamLimit: "too many streams are open"
-        case .streamTimeout: "the stream exceeded its time-out"
-        case .unexpected: "the stream brought a message that was not expected"
-        case .notSendable: "the message does not fit a datagram, or could not be encrypted"
-        case .sendFailed: "the kernel could not send to it"
+        case .streamTimeout: "the stream timed out"
+        case .unexpected: "unexpected message on the stream"
+        case .notSendable: "the message does not fit in a datagram, or could not be encrypted"
+        case .sendFailed: "the kernel could not send the packet"
         case .datagramsLost:
-            "it answers on streams but not to datagrams: a firewall blocks UDP, or the path drops long datagrams"
+            "the node responds over TCP but not UDP: a firewall blocks UDP, or the network drops large datagrams"
         }
     }
 }
 
-/// Limits how many lines are logged in a minute. Anybody on the network can cause some, so the log must not fill a disk.
+/// Limits the number of log lines per minute, so that remote hosts cannot fill the disk by triggering log messages.
 struct LineLimit: Sendable {
     static let lines = 60
     static let window = Duration.seconds(60)
@@ -78,9 +79,9 @@ struct LineLimit: Sendable {
     private var logged = 0
     private var skipped = 0
 
-    /// Whether to log a line now; if so, it counts.
+    /// Takes one line from the current window's allowance.
     ///
-    /// - Returns: how many lines were skipped before this one; nil if it is to be skipped, too.
+    /// - Returns: The number of lines suppressed before this one, or nil if this line must be suppressed too.
     mutating func take(now: GossipTime) -> Int? {
         if start.map({ now - $0 >= Self.window }) ?? true { (start, logged) = (now, 0) }
         guard logged < Self.lines else {
@@ -93,12 +94,12 @@ struct LineLimit: Sendable {
     }
 }
 
-/// Decides which drops are logged: one line for each peer and reason, repeated after ``repetition``.
+/// Deduplicates drop logging to one line per peer and reason in each ``repetition`` period.
 struct DropLog: Sendable {
-    /// Peers and reasons that are remembered. Above it the one logged longest ago is forgotten and may be logged again;
-    /// ``LineLimit`` bounds that.
+    /// The maximum number of (peer, reason) pairs tracked. The oldest pair is evicted first and may then be logged
+    /// again, subject to ``LineLimit``.
     static let maximumEntries = 256
-    /// How long a line is not repeated.
+    /// The minimum time between two identical lines.
     static let repetition = Duration.seconds(600)
 
     private struct Key: Hashable {
@@ -108,10 +109,10 @@ struct DropLog: Sendable {
     }
 
     private var lastLogged: [Key: GossipTime] = [:]
-    /// Of all peers and reasons together.
+    /// The overall rate limit across all peers and reasons.
     private var limit = LineLimit()
 
-    /// Whether to log a drop now; if so, it counts as logged.
+    /// Returns whether to log this drop and, if so, records it as logged.
     mutating func shouldLog(_ reason: DropReason, from host: WireAddress, now: GossipTime) -> Bool {
         let key = Key(host: host, reason: reason)
         if let last = lastLogged[key], now - last < Self.repetition { return false }

@@ -1,9 +1,9 @@
 import Glibc
 
-/// The clock of the machines. It continues during a suspend (`CLOCK_BOOTTIME`, clock_gettime(2)): after one, the
-/// membership machine must see that time passed in which it received nothing, so that it suspects no node for it. The
-/// monotonic clock would hide the suspend, and a node would wait for acknowledgements that were sent to a sleeping
-/// host.
+/// The clock that drives the gossip state machines.
+///
+/// It uses `CLOCK_BOOTTIME` (clock_gettime(2)), which keeps running while the host is suspended. This lets the
+/// membership machine detect a suspend, instead of suspecting peers whose acknowledgements it missed.
 enum GossipClock {
     static var now: GossipTime {
         var time = timespec()

@@ -1,25 +1,25 @@
 import DequeModule
 import StellarSystem
 
-/// A feed of events for one reader.
+/// A bounded event stream for a single reader.
 ///
-/// It has room for ``limit`` elements. A slower reader loses the oldest, and gets their number in their place: memory
-/// stays bounded, and the reader knows when to read the whole state again.
+/// The feed buffers up to ``limit`` elements. If the reader falls behind, the oldest elements are dropped and replaced
+/// by a count, which tells the reader to fetch the full state again.
 package struct GossipFeed<Element: Sendable>: AsyncSequence, Sendable {
     package enum Item: Sendable {
         case element(Element)
-        /// This many were lost here.
+        /// The number of elements dropped at this point in the stream.
         case missed(Int)
     }
 
-    /// A burst of joins of a thousand nodes fits.
+    /// The buffer size in elements, large enough for a thousand nodes joining at once.
     package static var limit: Int { 1024 }
 
     let reader: FeedReader<Backlog>
 
     package func makeAsyncIterator() -> Iterator { Iterator(reader: reader) }
 
-    /// Ends with nil when the task is cancelled or the node has ended.
+    /// Returns nil once the task is cancelled or the node has stopped.
     package struct Iterator: AsyncIteratorProtocol {
         let reader: FeedReader<Backlog>
 

@@ -3,7 +3,7 @@ internal import NIOPosix
 
 /// Runs the attempts of ``Rejoin`` to reach lost peers.
 extension GossipLoop {
-    /// Addresses of one name that an attempt connects to, all at once.
+    /// The maximum number of resolved addresses that one attempt connects to concurrently.
     private static let maximumAddresses = 8
 
     /// Starts the attempts that are due.
@@ -21,7 +21,7 @@ extension GossipLoop {
     /// The result of an attempt.
     struct Reached: Sendable {
         var outcome: Rejoin.Outcome
-        /// How many nodes the peer's state had.
+        /// The number of nodes in the peer's state.
         var nodes = 0
     }
 
@@ -69,7 +69,7 @@ extension GossipLoop {
         let promise = eventLoop.makePromise(of: [GossipEndpoint].self)
         found.cascade(to: promise)
         let limit = eventLoop.scheduleTask(in: TimeAmount(configuration.gossip.streamTimeout)) {
-            promise.fail(NameFailure(text: "cannot resolve \(address.host): no response from the name servers in time"))
+            promise.fail(NameFailure(text: "cannot resolve \(address.host): the DNS lookup timed out"))
         }
         promise.futureResult.whenComplete { _ in limit.cancel() }
         return promise.futureResult

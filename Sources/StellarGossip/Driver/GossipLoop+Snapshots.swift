@@ -1,6 +1,6 @@
 internal import NIOCore
 
-/// Snapshots of the node's state, and the requests of its user.
+/// Implements the state queries and commands of ``GossipNode``.
 extension GossipLoop {
     func members() -> [MemberStatus] {
         guard let machine else { return [] }
@@ -93,7 +93,7 @@ extension GossipLoop {
     func send(_ message: [UInt8], to name: String, reliably: Bool) -> EventLoopFuture<Void> {
         guard let member = machine?.member(named: name), member.isPresent else {
             return eventLoop.makeFailedFuture(
-                GossipNodeError(.unknownNode, "cannot send to node \(name): no alive node has this name")
+                GossipNodeError(.unknownNode, "cannot send to node \(name): no live node has this name")
             )
         }
         if reliably {
@@ -110,7 +110,7 @@ extension GossipLoop {
                     )
                 }
         }
-        // With its type byte.
+        // The final 1 is the message's type byte.
         let most = configuration.gossip.datagramBytes - codec.overhead - PacketCodec.checksumOverhead - 1
         guard message.count <= most else { return tooLong(message, most) }
         let bytes = GossipMessage.user(message).encoded()
@@ -118,7 +118,7 @@ extension GossipLoop {
             return eventLoop.makeFailedFuture(
                 GossipNodeError(
                     .unreachable,
-                    "cannot send to node \(name) at \(member.endpoint): the kernel did not take the datagram"
+                    "cannot send to node \(name) at \(member.endpoint): the kernel rejected the datagram"
                 )
             )
         }
@@ -131,7 +131,7 @@ extension GossipLoop {
         )
     }
 
-    /// - Returns: why the node cannot be forgotten; nil if it was.
+    /// - Returns: The reason the node cannot be forgotten, or nil on success.
     func forget(_ name: String) -> GossipNodeError.Code? {
         defer { drainEffects() }
         guard machine?.member(named: name) != nil || rejoin.known[name] != nil else { return .unknownNode }
@@ -142,7 +142,7 @@ extension GossipLoop {
 }
 
 extension GossipHealth {
-    /// The health of a node whose event loop has ended.
+    /// The health reported after the event loop has shut down.
     static let ended = GossipHealth(
         awareness: 0,
         awarenessMaximum: 0,

@@ -3,11 +3,11 @@ internal import Logging
 internal import NIOCore
 internal import NIOPosix
 
-/// Streams: push/pull, pings if datagrams are lost, and messages that must arrive.
+/// TCP streams, used for push/pull, fallback pings and reliable user messages.
 extension GossipLoop {
-    // MARK: Streams of peers
+    // MARK: Inbound streams
 
-    /// Handles the message of a peer's stream.
+    /// Handles a message received on an inbound stream.
     ///
     /// - Returns: the response; nil if the message needs no response.
     func respond(to message: StreamMessage, from peer: GossipEndpoint) throws(WireError) -> [UInt8]? {
@@ -43,7 +43,7 @@ extension GossipLoop {
         return try StreamCodec(codec).encode(message.encoded()) { SealedBlock.Nonce(using: &random) }
     }
 
-    // MARK: Streams to peers
+    // MARK: Outbound streams
 
     /// Opens a stream to a peer, sends a message, and receives the response if there is one.
     func exchange(
@@ -90,9 +90,9 @@ extension GossipLoop {
         return done.futureResult
     }
 
-    /// Exchanges the whole state with a peer, and merges the peer's.
+    /// Exchanges the full membership state with a peer and merges the result.
     ///
-    /// - Returns: how many nodes the peer's state had.
+    /// - Returns: The number of nodes in the peer's state.
     func pushPull(with endpoint: GossipEndpoint, isJoin: Bool) -> EventLoopFuture<Int> {
         guard let machine else { return eventLoop.makeFailedFuture(StreamFailure.closed) }
         let state = StreamMessage.pushPull(machine.localState(isJoin: isJoin))

@@ -3,19 +3,18 @@ internal import Logging
 internal import NIOCore
 internal import NIOPosix
 
-/// The driver of ``MembershipMachine`` and ``Rejoin``. It lives on one event loop, with everything it owns.
+/// Performs I/O for ``MembershipMachine`` and ``Rejoin``. All of its state is confined to one event loop.
 ///
-/// It decides nothing about membership. It decodes bytes and gives them to the machine, runs the machine's effects in
-/// order, and has one timer, for the earliest deadline.
+/// The loop makes no membership decisions. It passes decoded messages to the machine, runs the resulting effects in
+/// order, and keeps a single timer for the earliest deadline.
 final class GossipLoop {
-    /// Streams that peers may have open at a time (memberlist allows as many). Each costs a descriptor and its message.
+    /// The maximum number of concurrent inbound streams, as in memberlist. Each holds a file descriptor and a buffer.
     static let maximumInboundStreams = 128
-    /// Bytes of unfinished messages on all of them. A push/pull of ten thousand nodes has about two million.
+    /// The maximum bytes buffered across all inbound streams. A push/pull of 10,000 nodes is about 2 MB.
     static let maximumKeptBytes = 64 << 20
-    /// How long after a change the known peers are saved: a burst of joins is one write.
+    /// The delay before known peers are saved, so that a burst of joins causes a single write.
     static let saveDelay = Duration.seconds(1)
-    /// For how long a name conflict is shown after it was last noticed: longer than the time between two push/pulls of
-    /// a large cluster.
+    /// How long a name conflict is reported after it was last seen. This exceeds a large cluster's push/pull interval.
     static let conflictMemory = Duration.seconds(300)
     static let maximumConflicts = 64
 
@@ -34,17 +33,17 @@ final class GossipLoop {
     /// Why the sockets are not bound.
     var problem: String?
 
-    /// A second node under one name.
+    /// A second node that uses the same name.
     struct Conflict {
         var other: GossipEndpoint
         var noticed: GossipTime
     }
 
     private(set) var sockets: GossipSockets?
-    /// Where the sockets are, or last were, bound.
+    /// The current or most recent bound address.
     private(set) var bound: GossipEndpoint?
     private var dropLog = DropLog()
-    /// One for each level, so that many joins hide no death.
+    /// A separate rate limit per log level, so that a flood of joins cannot suppress a failure.
     private var memberLogs: [Logger.Level: LineLimit] = [:]
     private var inboundStreams = 0
     private var keptBytes = 0
@@ -90,9 +89,9 @@ final class GossipLoop {
 
     var isBound: Bool { sockets != nil }
 
-    /// Takes newly bound sockets. The first time, this starts the machine.
+    /// Adopts newly bound sockets. The first call also starts the membership machine.
     ///
-    /// - Returns: where others reach this node.
+    /// - Returns: The advertised endpoint.
     func began(_ sockets: GossipSockets, known: [KnownPeer]) -> GossipEndpoint {
         self.sockets = sockets
         bound = sockets.bound
@@ -223,7 +222,7 @@ final class GossipLoop {
         }
     }
 
-    /// Logs a drop if `body` makes the machine count an unsound alive message. The machine itself does not log.
+    /// Logs a drop if the machine rejects an alive message during `body`. The machine itself does not log.
     func reportingUnsound<Failure: Error>(
         from peer: GossipEndpoint,
         _ body: () throws(Failure) -> Void
@@ -233,7 +232,7 @@ final class GossipLoop {
         if (machine?.counters.unsoundClaims ?? 0) > before { dropped(.unsound, from: peer) }
     }
 
-    /// - Returns: whether the kernel took the datagram.
+    /// - Returns: Whether the kernel accepted the datagram.
     @discardableResult
     func send(_ messages: [[UInt8]], to endpoint: GossipEndpoint, hasChecksum: Bool) -> Bool {
         guard let sockets else { return false }
@@ -252,7 +251,7 @@ final class GossipLoop {
             sendto(sockets.descriptor, bytes, bytes.count, Int32(MSG_NOSIGNAL), address, length)
         }
         guard let sent, sent >= 0 else {
-            // Every error counts as a loss in the network, which the failure detector handles.
+            // Treat every error as packet loss, which the failure detector handles.
             let reason = sent == nil ? "no address of the socket's family" : String(cString: strerror(errno))
             dropped(.sendFailed, from: endpoint, detail: reason)
             return false
@@ -262,7 +261,7 @@ final class GossipLoop {
         return true
     }
 
-    // MARK: Streams of peers
+    // MARK: Inbound streams
 
     /// - Returns: false if too many streams are open.
     func acceptStream(from peer: GossipEndpoint) -> Bool {
@@ -275,9 +274,9 @@ final class GossipLoop {
         return true
     }
 
-    /// Counts bytes of an unfinished message.
+    /// Adds the bytes of an incomplete message to the buffered total.
     ///
-    /// - Returns: whether there is room for them.
+    /// - Returns: Whether the total is still within the limit.
     func keep(_ bytes: Int) -> Bool {
         keptBytes += bytes
         return keptBytes <= Self.maximumKeptBytes
@@ -286,7 +285,7 @@ final class GossipLoop {
     func streamEnded(kept: Int) {
         inboundStreams -= 1
         keptBytes -= kept
-        // A wrong count would refuse all streams, or limit none.
+        // A wrong count would either reject every stream or disable the limit.
         assert(inboundStreams >= 0 && keptBytes >= 0, "streams are miscounted")
         assert(inboundStreams > 0 || keptBytes == 0, "\(keptBytes) bytes are kept for no stream")
     }
@@ -322,7 +321,7 @@ final class GossipLoop {
             events.push(.left(status(member, now: now)))
         case .failed(let member):
             rejoin.lost(member, now: now, using: &random)
-            log(.warning, "node is dead: it did not respond", member, now)
+            log(.warning, "node is down: it did not respond", member, now)
             events.push(.failed(status(member, now: now)))
         case .conflict(let member, let other):
             conflict(member, other, now: now)
@@ -370,7 +369,7 @@ final class GossipLoop {
 
     // MARK: Leaving
 
-    /// Leaves the cluster. The future completes when the leave message was sent often enough.
+    /// Leaves the cluster. The future completes once the leave message has reached its retransmit limit.
     func leave() -> EventLoopFuture<Void> {
         let promise = eventLoop.makePromise(of: Void.self)
         if hasSentLeave || machine == nil || isStopped {
@@ -406,7 +405,7 @@ final class GossipLoop {
     /// The known peers to save now; nil if they are saved already.
     func takeSaved() -> [KnownPeer]? {
         let now = GossipClock.now
-        rejoin.forgetTheLeft(now: now)
+        rejoin.removeExpiredLeftNodes(now: now)
         guard machine != nil, isUnsaved || rejoin.version != savedVersion else { return nil }
         isUnsaved = false
         savedVersion = rejoin.version

@@ -2,20 +2,22 @@ package import Logging
 package import NIOCore
 import NIOPosix
 
-/// A member of a cluster. It knows the other members, announces itself, and finds lost members again.
+/// A cluster member that tracks the other members, announces itself, and reconnects to lost peers.
 ///
-/// It speaks memberlist's protocol, with datagrams and streams on one port. One event loop owns a ``MembershipMachine``
-/// and a ``Rejoin``, and no message of a peer can end it. The keys of the cluster are the only proof of a peer's
-/// identity: any holder of a key can send messages about any node. If peers had to prove their identity, the checks
-/// would belong in ``GossipLoop/received(_:from:)`` and ``GossipLoop/respond(to:from:)``, before the machine gets a
-/// message.
+/// The node speaks the protocol of HashiCorp's memberlist (SWIM with the Lifeguard extensions) over UDP datagrams and
+/// TCP streams on one port. A single event loop owns its ``MembershipMachine`` and ``Rejoin`` state. Invalid messages
+/// are dropped and never stop the node.
+///
+/// At this layer, peers are authenticated only by the shared cluster keys: anyone who holds a key can send messages
+/// about any node. Per-peer authentication would belong in ``GossipLoop/received(_:from:)`` and
+/// ``GossipLoop/respond(to:from:)``, before a message reaches the machine.
 ///
 ///     let node = try GossipNode(configuration, logger: logger)
 ///     let events = node.events()
 ///     async let running: Void = node.run()
 ///     for await event in events { … }
 package final class GossipNode: Sendable {
-    /// How often this node tries to bind a lost socket again.
+    /// The time between attempts to rebind a closed socket.
     static let retryInterval = Duration.seconds(1)
 
     private let configuration: GossipNodeConfiguration
@@ -27,9 +29,11 @@ package final class GossipNode: Sendable {
     private let messageReaders = GossipReaders<[UInt8]>()
     private let saveRequests: AsyncStream<Void>
 
-    /// - Parameters:
-    ///   - store: where known peers are kept; without one, a node that restarts knows only the declared peers.
-    /// - Throws: ``GossipNodeError``, `invalid`: an invalid name, label, metadata or peer.
+    /// Creates a node without binding any sockets.
+    ///
+    /// - Parameter store: Persistent storage for known peers. Without it, a restarted node knows only its configured
+    ///   peers.
+    /// - Throws: ``GossipNodeError`` with code `invalid` if the name, label, metadata or a peer address is invalid.
     package init(
         _ configuration: GossipNodeConfiguration,
         store: (any KnownPeerStorage)? = nil,
@@ -65,16 +69,16 @@ package final class GossipNode: Sendable {
 
     // MARK: Running
 
-    /// Binds both sockets and starts to look for the peers. ``run()`` does this if it was not done before.
+    /// Binds the UDP and TCP sockets and starts contacting peers. ``run()`` calls this method if necessary.
     ///
-    /// - Returns: where others reach the node.
-    /// - Throws: ``GossipNodeError``: `portTaken`, `addressMissing`, `notPermitted`, `unavailable`. Nothing stays
-    ///   bound.
+    /// - Returns: The advertised endpoint.
+    /// - Throws: ``GossipNodeError`` with code `portTaken`, `addressMissing`, `notPermitted` or `unavailable`. No
+    ///   socket remains bound after an error.
     @discardableResult
     package func start() async throws -> GossipEndpoint {
         if let endpoint = await onLoop({ $0.isBound ? $0.machine?.own.endpoint : nil }) ?? nil { return endpoint }
         do {
-            // The endpoint that it had before, if any: others look for this node there.
+            // Reuse the previous endpoint, if any, because peers expect to find this node there.
             let before = await onLoop { $0.bound } ?? nil
             let sockets = try await GossipSockets.bind(before ?? configuration.bind, to: loop)
             let known = before == nil ? await load() : []
@@ -93,15 +97,18 @@ package final class GossipNode: Sendable {
             return try await store.load()
         } catch {
             logger.error(
-                "cannot load the known peers; looking for the declared ones only",
+                "cannot load the known peers; using only the configured peers",
                 metadata: ["reason": "\(error)"]
             )
             return []
         }
     }
 
-    /// Gossips until the task is cancelled; call it once. Then it closes the sockets without a leave message: see
-    /// ``leave(within:)``. It waits for no peer. It binds a lost socket again, every second, and logs why that fails.
+    /// Runs the node until the task is cancelled. Call this method only once.
+    ///
+    /// Cancellation closes the sockets without notifying or waiting for peers. To leave gracefully, call
+    /// ``leave(within:)`` first. If a socket closes unexpectedly, the node tries to rebind it every second and logs any
+    /// failure.
     ///
     /// - Throws: ``GossipNodeError`` if the sockets cannot be bound at the start.
     package func run() async throws {
@@ -165,9 +172,9 @@ package final class GossipNode: Sendable {
         }
     }
 
-    /// Leaves the cluster, so that no node looks for this one. It still answers until ``run()`` is cancelled.
+    /// Leaves the cluster, so that peers do not try to reconnect. The node responds until ``run()`` is cancelled.
     ///
-    /// - Returns: false if the leave message was not sent often enough within `limit`.
+    /// - Returns: `false` if the leave message did not reach its retransmit limit within `limit`.
     @discardableResult
     package func leave(within limit: Duration) async -> Bool {
         let loop = loop
@@ -186,22 +193,24 @@ package final class GossipNode: Sendable {
 
     // MARK: Feeds
 
-    /// Changes of the membership, from now on.
+    /// Returns a feed of future membership changes.
     package func events() -> GossipFeed<GossipNodeEvent> { eventReaders.feed() }
 
-    /// User messages of other nodes, from now on.
+    /// Returns a feed of future user messages from other nodes.
     package func messages() -> GossipFeed<[UInt8]> { messageReaders.feed() }
 
     // MARK: State
 
-    /// All known nodes, including this one, sorted by name. A dead node is kept until it comes back or is forgotten
-    /// (``forget(_:)``), a left one for ``RejoinConfiguration/leftRetention``.
+    /// Returns all known nodes, including this one, sorted by name.
+    ///
+    /// A dead node is listed until it returns or is removed with ``forget(_:)``. A node that left is listed for
+    /// ``RejoinConfiguration/leftRetention``.
     package func members() async -> [MemberStatus] { await onLoop { $0.members() } ?? [] }
 
-    /// The peers that this node looks for or has reached: the declared ones first.
+    /// Returns the connection status of each peer, starting with the configured peers.
     package func peers() async -> [PeerStatus] { await onLoop { $0.peers() } ?? [] }
 
-    /// Round trips to the nodes that acknowledged at least one ping, sorted by name.
+    /// Returns the round-trip times of the nodes that acknowledged at least one ping, sorted by name.
     package func roundTrips() async -> [RoundTripStatus] { await onLoop { $0.roundTrips() } ?? [] }
 
     package func counters() async -> GossipNodeCounters { await onLoop { $0.allCounters() } ?? GossipNodeCounters() }
@@ -210,9 +219,9 @@ package final class GossipNode: Sendable {
 
     // MARK: Requests
 
-    /// Sets and announces new metadata of this node.
+    /// Updates this node's metadata and announces it to the cluster.
     ///
-    /// - Throws: ``GossipNodeError``, `invalid`, above 512 bytes.
+    /// - Throws: ``GossipNodeError`` with code `invalid` if the metadata exceeds 512 bytes.
     package func updateMetadata(_ bytes: [UInt8]) async throws {
         let isTaken = await onLoop { loop in
             defer { loop.drainEffects() }
@@ -222,23 +231,26 @@ package final class GossipNode: Sendable {
         if isTaken != true { throw Self.notRunning }
     }
 
-    /// Sends a message to an alive node.
+    /// Sends a user message to one live node.
     ///
-    /// - Parameter reliably: on a stream, returning after the bytes were sent; otherwise in a datagram, which may be
-    ///   lost.
-    /// - Throws: ``GossipNodeError``: `unknownNode`, `unreachable`, `invalid` if it is too long.
+    /// - Parameter reliably: If `true`, sends over TCP and returns once the bytes are written. Otherwise sends a UDP
+    ///   datagram, which may be lost.
+    /// - Throws: ``GossipNodeError`` with code `unknownNode`, `unreachable`, or `invalid` if the message is too long.
     package func send(_ message: [UInt8], to name: String, reliably: Bool = false) async throws {
         let loop = loop
         let sent = eventLoop.flatSubmit { loop.value.send(message, to: name, reliably: reliably) }
         try await sent.get()
     }
 
-    /// Broadcasts a message: sends it to a few nodes at a time, as often as news of members, in the room that news
-    /// leaves. The receivers get it in ``messages()``, and call this in turn if it was new to them.
+    /// Queues a user message for delivery by gossip.
     ///
-    /// - Parameter subject: a later message about the same subject replaces it, if it still waits.
-    /// - Throws: ``GossipNodeError``: `invalid` if it does not fit a datagram; `unavailable` if the node is not
-    ///   running.
+    /// The message is retransmitted as often as a membership update, in the datagram space that those updates leave
+    /// free. Receivers get it from ``messages()``. They do not forward it automatically: each receiver should call this
+    /// method if the message is new to it.
+    ///
+    /// - Parameter subject: A deduplication key. The message replaces any queued message with the same subject.
+    /// - Throws: ``GossipNodeError`` with code `invalid` if the message does not fit in a datagram, or `unavailable` if
+    ///   the node is not running.
     package func broadcast(_ message: [UInt8], about subject: String) async throws {
         let isTaken = await onLoop { loop in
             defer { loop.drainEffects() }
@@ -248,21 +260,21 @@ package final class GossipNode: Sendable {
         if !isTaken {
             throw GossipNodeError(
                 .invalid,
-                "cannot broadcast a message of \(message.count) bytes: it does not fit a datagram"
+                "cannot broadcast a message of \(message.count) bytes: it does not fit in a datagram"
             )
         }
     }
 
-    /// Joins the peer at an address, once. This node does not look for the address afterwards.
+    /// Makes a single attempt to join the peer at an address. The address is not retried later.
     ///
-    /// - Parameter address: see ``PeerAddress``.
-    /// - Returns: how many nodes the peer's state had.
-    /// - Throws: ``GossipNodeError``: `invalid`, `unreachable`.
+    /// - Parameter address: The peer's address, in a format that ``PeerAddress`` accepts.
+    /// - Returns: The number of nodes in the peer's state.
+    /// - Throws: ``GossipNodeError`` with code `invalid` or `unreachable`.
     package func join(_ address: String) async throws -> Int {
         guard let peer = PeerAddress(address) else {
             throw GossipNodeError(
                 .invalid,
-                "cannot join \(String(reflecting: address)): a peer is HOST, HOST:PORT, an IPv6 address or [IPv6]:PORT"
+                "cannot join \(String(reflecting: address)): use HOST, HOST:PORT, an IPv6 address or [IPv6]:PORT"
             )
         }
         let loop = loop
@@ -273,22 +285,22 @@ package final class GossipNode: Sendable {
         return reached.nodes
     }
 
-    /// Forgets a dead or left node; this node no longer looks for it. A declared peer's address stays declared.
+    /// Forgets a node that is dead or has left, and stops reconnecting to it. Configured peer addresses are kept.
     ///
-    /// - Throws: ``GossipNodeError``: `unknownNode`, `isAlive`.
+    /// - Throws: ``GossipNodeError`` with code `unknownNode` or `isAlive`.
     package func forget(_ name: String) async throws {
         let code = await onLoop { $0.forget(name) } ?? nil
         switch code {
         case .isAlive:
-            throw GossipNodeError(.isAlive, "cannot forget node \(name): it is alive, and would be back at once")
+            throw GossipNodeError(.isAlive, "cannot forget node \(name): it is alive and would rejoin")
         case .unknownNode: throw GossipNodeError(.unknownNode, "cannot forget node \(name): no node has this name")
         default: return
         }
     }
 
-    /// Probes a node at once, because something outside of gossip says that it may be gone: a connection to it broke.
+    /// Probes a node ahead of schedule, for example because an application connection to it broke.
     ///
-    /// That alone changes nothing: the node is dead when probes say so.
+    /// This is only a hint. The node is declared dead only if the probes fail.
     package func doubt(_ name: String) async {
         _ = await onLoop { loop in
             loop.machine?.doubt(name, now: GossipClock.now)
@@ -298,26 +310,26 @@ package final class GossipNode: Sendable {
 
     // MARK: Keys
 
-    /// The keys, the primary one first; empty if the cluster is not encrypted.
+    /// Returns the encryption keys, primary key first. The result is empty if gossip is not encrypted.
     package func keys() async -> [GossipKey] { await onLoop { $0.codec.keyring?.keys ?? [] } ?? [] }
 
-    /// Adds a key to decrypt with.
+    /// Adds a decryption key.
     ///
-    /// - Throws: ``GossipNodeError``, `noKeyring`.
+    /// - Throws: ``GossipNodeError`` with code `noKeyring` if gossip is not encrypted.
     package func addKey(_ key: GossipKey) async throws {
         try await changeKeys { (keyring) throws(KeyringError) in keyring.add(key) }
     }
 
-    /// Makes a key the primary one, which encrypts.
+    /// Sets the primary key, which encrypts outgoing messages.
     ///
-    /// - Throws: ``GossipNodeError``, `noKeyring`; ``KeyringError``, `isUnknown`.
+    /// - Throws: ``GossipNodeError`` with code `noKeyring`, or ``KeyringError/isUnknown`` if the key was not added.
     package func useKey(_ key: GossipKey) async throws {
         try await changeKeys { (keyring) throws(KeyringError) in try keyring.use(key) }
     }
 
-    /// Removes a key: this node no longer decrypts with it.
+    /// Removes a decryption key.
     ///
-    /// - Throws: ``GossipNodeError``, `noKeyring`; ``KeyringError``, `isPrimary`.
+    /// - Throws: ``GossipNodeError`` with code `noKeyring`, or ``KeyringError/isPrimary`` for the primary key.
     package func removeKey(_ key: GossipKey) async throws {
         try await changeKeys { (keyring) throws(KeyringError) in try keyring.remove(key) }
     }
@@ -343,7 +355,7 @@ package final class GossipNode: Sendable {
 
     private static let notRunning = GossipNodeError(.unavailable, "the gossip node is not running")
 
-    /// Runs `body` on the event loop; nil if the loop has ended.
+    /// Runs `body` on the event loop. Returns nil if the loop has shut down.
     private func onLoop<R: Sendable>(_ body: @escaping @Sendable (GossipLoop) -> R) async -> R? {
         let loop = loop
         return try? await eventLoop.submit { body(loop.value) }.get()

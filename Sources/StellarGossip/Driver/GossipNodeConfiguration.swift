@@ -1,36 +1,40 @@
 import StellarSystem
 
-/// The name of a node, where it listens, and which peers it looks for.
+/// The identity, addresses, encryption settings and peers of a ``GossipNode``.
 package struct GossipNodeConfiguration: Sendable {
-    /// Unique in the cluster: 1 to 255 bytes, without control characters.
+    /// The node's name, unique in the cluster: 1 to 255 bytes, without control characters.
     package var name: String
-    /// Where datagrams and streams are received. The default is every IPv4 address of the host; `[::]` is every address
-    /// of both families. Port 0: one that is free for both sockets.
+    /// The local UDP and TCP address. Defaults to all IPv4 addresses; `[::]` listens on both IPv4 and IPv6. Port 0
+    /// selects a port that is free for both protocols.
     package var bind = GossipEndpoint(address: .wildcard, port: PeerAddress.defaultPort)
-    /// Where others reach the node; behind NAT the node cannot know that. nil: the address it is bound to; for a node
-    /// bound to all addresses, the one from which the kernel sends to the first peer. Port 0: the one it is bound to.
+    /// The address that peers use to reach this node. Set it if the node is behind NAT.
+    ///
+    /// If nil, the bind address is used. With a wildcard bind address, the node uses the source address of the route to
+    /// its first peer. Port 0 means the bound port.
     package var advertise: GossipEndpoint?
     package var gossip = GossipConfiguration.lan
-    /// The name of the cluster, in front of every datagram and stream; messages with another one are dropped. At most
-    /// 255 bytes. Empty: none, and the only value that memberlist before 0.3 understands.
+    /// The cluster name that prefixes every datagram and stream, at most 255 bytes. Messages with a different label are
+    /// dropped. Leave it empty to interoperate with memberlist before 0.3.
     package var label = ""
-    /// nil: not encrypted, and anybody can send messages.
+    /// The encryption keys. If nil, gossip is not encrypted and any host can send messages.
     package var keyring: Keyring?
-    /// With a key: whether unencrypted messages are dropped, and whether sent messages are encrypted. To encrypt a
-    /// running cluster without a gap, restart each node with the key and both off, then with the second on, then with
-    /// both on.
+    /// Whether unencrypted messages are dropped when a keyring is set.
+    ///
+    /// To enable encryption on a running cluster, do three rolling restarts: with the key and with this flag and
+    /// ``encryptsOutgoing`` off, then with ``encryptsOutgoing`` on, then with both on.
     package var verifiesIncoming = true
+    /// Whether outgoing messages are encrypted when a keyring is set.
     package var encryptsOutgoing = true
-    /// Whether sent messages are compressed; received ones may always be.
+    /// Whether outgoing messages are compressed. Compressed incoming messages are always accepted.
     package var compresses = true
-    /// The application's metadata of this node, sent to all nodes. At most 512 bytes.
+    /// Application metadata for this node, replicated to all members. At most 512 bytes.
     package var metadata: [UInt8] = []
     /// See ``MembershipMachine/accepts``.
     package var accepts: (@Sendable (Alive) -> Bool)?
-    /// The protocol versions that the node announces. The application's part has to suit all other nodes (Serf's is 2
-    /// to 5): peers refuse a push/pull if it does not.
+    /// The protocol versions that the node announces. Peers reject a push/pull if the application version range is
+    /// incompatible with the other nodes (Serf uses 2 to 5).
     package var versions = ProtocolVersions.ours
-    /// Declared peers, which the node looks for as long as it runs: see ``PeerAddress``.
+    /// Seed peers, retried for as long as the node runs. See ``PeerAddress`` for the format.
     package var peers: [String] = []
     package var rejoin = RejoinConfiguration()
 
@@ -38,12 +42,14 @@ package struct GossipNodeConfiguration: Sendable {
         self.name = name
     }
 
-    /// - Throws: ``GossipNodeError``, `invalid`.
+    /// Validates the configuration and returns the parsed peer addresses.
+    ///
+    /// - Throws: ``GossipNodeError`` with code `invalid`.
     func checked() throws -> [PeerAddress] {
         guard WireLimits.isSound(name: name) else {
             throw GossipNodeError(
                 .invalid,
-                "the node name \(String(reflecting: name)) is invalid: it must have 1 to \(WireLimits.name) bytes "
+                "invalid node name \(String(reflecting: name)): it must have 1 to \(WireLimits.name) bytes "
                     + "and no control characters"
             )
         }
@@ -58,7 +64,7 @@ package struct GossipNodeConfiguration: Sendable {
             guard let peer = PeerAddress(text) else {
                 throw GossipNodeError(
                     .invalid,
-                    "the peer \(String(reflecting: text)) is invalid: it must be HOST, HOST:PORT, an IPv6 address "
+                    "invalid peer \(String(reflecting: text)): it must be HOST, HOST:PORT, an IPv6 address "
                         + "or [IPv6]:PORT"
                 )
             }
@@ -75,7 +81,7 @@ package struct GossipNodeConfiguration: Sendable {
 }
 
 extension WireLimits {
-    /// Whether a node may have this name: it can be shown, logged and compared as it was written.
+    /// Returns whether `name` is a valid node name, which is safe to display, log and compare.
     static func isSound(name: String) -> Bool {
         NodeName.isValid(name)
     }

@@ -1,20 +1,19 @@
-/// Why a configuration is invalid, or a request to a node failed. The message names the object, the reason and the
-/// remedy.
+/// An invalid configuration or a failed ``GossipNode`` operation.
 package struct GossipNodeError: Error, Sendable, Hashable, CustomStringConvertible {
     package enum Code: Sendable, Hashable {
         /// An invalid name, label, address, metadata or message.
         case invalid
-        /// Another program uses the port.
+        /// Another process is using the port.
         case portTaken
         /// No interface of this host has the address.
         case addressMissing
         /// This process may not bind the port.
         case notPermitted
-        /// Any other error of the sockets, or the node is not running.
+        /// Any other socket error, or the node is not running.
         case unavailable
         /// No node has that name.
         case unknownNode
-        /// The node is alive: it would be back at once.
+        /// The node cannot be forgotten because it is alive and would reappear immediately.
         case isAlive
         /// The cluster is not encrypted.
         case noKeyring

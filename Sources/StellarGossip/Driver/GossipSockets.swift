@@ -2,22 +2,22 @@ import Glibc
 internal import NIOCore
 internal import NIOPosix
 
-/// The datagram socket and the stream socket of a node, on one port.
+/// A node's UDP and TCP sockets, bound to the same port.
 struct GossipSockets: Sendable {
-    /// The requested receive buffer: room for some thousand datagrams at once. Halved until the kernel grants it.
+    /// The requested receive buffer size, enough for a few thousand datagrams. Halved until the kernel accepts it.
     static let receiveBufferBytes = 2 << 20
-    /// The smallest requested buffer; the kernel's own default is above it.
+    /// The smallest buffer size to request. The kernel's default is larger.
     private static let leastReceiveBufferBytes = 64 << 10
-    /// The kernel keeps a datagram to an unused address of the node's own link for seconds, while it looks for the owner (ARP), and
-    /// counts it here: with its default, some hundred invented nodes would silence this one.
+    /// The requested send buffer size. A datagram to an unused address on the local link occupies the buffer for
+    /// seconds while ARP runs. With the default size, a few hundred forged nodes would block all sending.
     private static let sendBufferBytes = 8 << 20
-    /// Datagrams that are read before other events have their turn.
+    /// The maximum number of datagrams read before yielding to other events.
     private static let datagramsPerRead = 64
-    /// How often the kernel chooses a port: the one it chooses for datagrams may be taken for streams.
+    /// The number of attempts to bind port 0. The UDP port that the kernel picks may be in use for TCP.
     private static let portTries = 32
 
-    /// For sending. NIO does not send the datagrams, because it closes a socket on errors that must not end anything
-    /// here (no route, refused by a firewall).
+    /// The UDP socket, used directly for sending. NIO would close the socket on errors that are harmless here, such as
+    /// a missing route or a firewall rejection.
     let descriptor: CInt
     let family: CInt
     let datagrams: any Channel
@@ -97,7 +97,7 @@ struct GossipSockets: Sendable {
         {
             size /= 2
         }
-        // Without CAP_NET_ADMIN the host's limit counts.
+        // Without CAP_NET_ADMIN, the size is capped by the host's limit.
         var sendSize = CInt(sendBufferBytes)
         for option in [SO_SNDBUFFORCE, SO_SNDBUF]
         where setsockopt(descriptor, SOL_SOCKET, option, &sendSize, socklen_t(MemoryLayout<CInt>.size)) == 0 { break }
@@ -117,14 +117,14 @@ struct GossipSockets: Sendable {
             let option = transport == "udp" ? "u" : "t"
             return GossipNodeError(
                 .portTaken,
-                "cannot bind gossip to \(place): it is taken by another program; find it with "
+                "cannot bind gossip to \(place): the port is in use by another process; find it with "
                     + "`ss -lnp\(option) 'sport = :\(endpoint.port)'` and stop it, or choose another port"
             )
         case EADDRNOTAVAIL:
             return GossipNodeError(
                 .addressMissing,
-                "cannot bind gossip to \(place): no interface of this host has \(endpoint.address); bind an address "
-                    + "of this host, and advertise the one that others reach"
+                "cannot bind gossip to \(place): no interface of this host has \(endpoint.address); bind a local "
+                    + "address, and advertise the address that other nodes can reach"
             )
         case EACCES, EPERM:
             return GossipNodeError(
@@ -137,7 +137,7 @@ struct GossipSockets: Sendable {
     }
 }
 
-/// Receives datagrams from the socket. It lives on the loop.
+/// Receives datagrams from the socket. Confined to the event loop.
 final class DatagramReceiver: ChannelInboundHandler {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 

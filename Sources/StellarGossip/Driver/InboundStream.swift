@@ -1,6 +1,6 @@
 internal import NIOCore
 
-/// A stream that a peer opened: one message, and at most one response. It lives on the loop.
+/// Handles a stream opened by a peer: one message and at most one response. Confined to the event loop.
 final class InboundStream: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -10,7 +10,7 @@ final class InboundStream: ChannelInboundHandler {
     private var peer: GossipEndpoint?
     private var deadline: Scheduled<Void>?
     private var isCounted = false
-    /// Bytes that the loop counts as kept for this stream.
+    /// This stream's share of the loop's buffered byte count.
     private var kept = 0
     /// The message is complete; later bytes are ignored.
     private var isDone = false
@@ -24,7 +24,7 @@ final class InboundStream: ChannelInboundHandler {
         peer = GossipEndpoint(context.remoteAddress)
         guard let peer, loop.acceptStream(from: peer) else { return context.close(promise: nil) }
         isCounted = true
-        // One limit for the whole stream, so that a slow peer cannot hold it longer.
+        // A single deadline covers the whole stream, so that a slow peer cannot keep it open.
         let limit = TimeAmount(loop.configuration.gossip.streamTimeout)
         deadline = context.eventLoop.assumeIsolated().scheduleTask(in: limit) { [self] in
             loop.dropped(.streamTimeout, from: peer)

@@ -2,7 +2,7 @@ import Glibc
 internal import NIOCore
 internal import NIOPosix
 
-/// A stream to a peer: one message, and its response if there is one. It lives on the loop.
+/// Sends one message to a peer and receives the response, if any. Confined to the event loop.
 final class OutboundStream: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -13,9 +13,9 @@ final class OutboundStream: ChannelInboundHandler {
     private var assembler: StreamAssembler
 
     /// - Parameters:
-    ///   - message: framed, with the preamble.
-    ///   - hasResponse: whether to wait for a response; otherwise the stream is done when the message was sent.
-    ///   - done: shared with the opener of the stream, which fails it at the time-out.
+    ///   - message: The framed message, including the preamble.
+    ///   - hasResponse: Whether to wait for a response. If `false`, the stream completes once the message is sent.
+    ///   - done: The result promise. The caller fails it on timeout.
     init(_ codec: StreamCodec, message: [UInt8], hasResponse: Bool, done: EventLoopPromise<StreamMessage?>) {
         self.message = message
         self.hasResponse = hasResponse
@@ -56,36 +56,37 @@ final class OutboundStream: ChannelInboundHandler {
     }
 }
 
-/// Why a stream to a peer brought no response.
+/// The reason an outbound stream failed.
 enum StreamFailure: Error, Hashable {
-    /// The peer closed it.
+    /// The peer closed the stream.
     case closed
     case timedOut
     /// The peer sent an error.
     case refused(String)
-    /// The response has another type than the request needs.
+    /// The response type does not match the request.
     case unexpected
     case noAddress
 
-    /// The reason in words, for logs and errors.
+    /// Returns a readable description of an error.
     static func text(_ error: any Error) -> String {
         switch error {
         case StreamFailure.closed:
-            "it closed the stream without a response: it is not a memberlist peer, or its cluster name or key differs"
-        case StreamFailure.timedOut: "no response in time"
-        case StreamFailure.refused(let reason): "it refused: \(Self.printable(reason))"
-        case StreamFailure.unexpected: "its response does not belong to the request"
-        case StreamFailure.noAddress: "it has no address of a family that this node uses"
+            "the peer closed the stream without a response: it is not a memberlist node, "
+                + "or its cluster name or key differs"
+        case StreamFailure.timedOut: "timed out"
+        case StreamFailure.refused(let reason): "the peer refused: \(Self.printable(reason))"
+        case StreamFailure.unexpected: "the response does not match the request"
+        case StreamFailure.noAddress: "the peer has no address in an IP family that this node uses"
         case let error as WireError: DropReason(error).explanation
         case let error as IOError: String(cString: strerror(error.errnoCode))
         case let error as NIOConnectionError:
             error.connectionErrors.first.map { text($0.error) } ?? "no address could be reached"
-        case ChannelError.connectTimeout: "no response in time"
+        case ChannelError.connectTimeout: "timed out"
         default: "\(error)"
         }
     }
 
-    /// A peer's text without control characters: it ends up in a log and on a terminal.
+    /// Replaces control characters in text from a peer, so that it is safe to log or print.
     private static func printable(_ text: String) -> String {
         String(text.unicodeScalars.map { $0.value < 0x20 || (0x7F...0x9F).contains($0.value) ? "?" : Character($0) })
     }

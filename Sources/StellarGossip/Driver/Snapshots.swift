@@ -1,23 +1,23 @@
 // The state of a node and of its peers at one moment.
 
-/// A node, as this one sees it.
+/// The local view of one cluster member.
 package struct MemberStatus: Sendable, Hashable {
     package var name: String
     package var endpoint: GossipEndpoint
     package var metadata: [UInt8]
     package var state: NodeState
     package var incarnation: UInt32
-    /// It is this node.
+    /// Whether this member is the local node.
     package var isSelf: Bool
-    /// How long it has been in its state.
+    /// The time since the member entered its current state.
     package var stateAge: Duration
-    /// How long ago it was last seen alive; zero while it is.
+    /// The time since the member was last seen alive. Zero while it is alive.
     package var lastSeen: Duration
-    /// Where a second live node with this name is.
+    /// The endpoint of another live node that uses the same name, if any.
     package var conflict: GossipEndpoint?
 }
 
-/// A change of a node, or of this one.
+/// A membership change or local event reported by ``GossipNode/events()``.
 package enum GossipNodeEvent: Sendable, Hashable {
     case joined(MemberStatus)
     case left(MemberStatus)
@@ -26,20 +26,20 @@ package enum GossipNodeEvent: Sendable, Hashable {
     case updated(MemberStatus)
     /// Two live nodes have one name; the other one is at `other`.
     case conflict(MemberStatus, other: GossipEndpoint)
-    /// This process was stopped, or its computer suspended, for this long. No node is suspected for that time.
+    /// This process was paused, or the host suspended, for the given time. Peers are not suspected because of the gap.
     case resumed(after: Duration)
 }
 
-/// A peer that this node looks for or has reached.
+/// The connection status of a configured or previously seen peer.
 package struct PeerStatus: Sendable, Hashable {
-    /// The declared address, or the last address of a known node.
+    /// The configured address, or the last address of a known node.
     package var address: String
-    /// The name of a known node; nil for a declared peer.
+    /// The name of a known node, or nil for a configured peer.
     package var name: String?
     package var isDeclared: Bool
-    /// A live node is at the address, or it is this node's own: no attempt is needed.
+    /// Whether the address belongs to a live member or to this node, so that no connection attempt is needed.
     package var isReached: Bool
-    /// What the address resolved to at the last attempt.
+    /// The endpoints that the address resolved to in the last attempt.
     package var endpoints: [GossipEndpoint]
     package var attempts: Int
     /// How long ago the last attempt started.
@@ -52,7 +52,7 @@ package struct PeerStatus: Sendable, Hashable {
     package var nextAttempt: Duration?
 }
 
-/// The round trip of datagrams to a node.
+/// The UDP round-trip time to a node.
 package struct RoundTripStatus: Sendable, Hashable {
     package var name: String
     package var roundTrip: RoundTrip
@@ -60,9 +60,10 @@ package struct RoundTripStatus: Sendable, Hashable {
 
 /// The health of this node.
 package struct GossipHealth: Sendable, Hashable {
-    /// 0 is healthy; each point makes this node's probes one probe interval longer (Lifeguard section IV.A).
+    /// The local health score (Lifeguard section IV.A). Zero is healthy; each point lengthens this node's probes by one
+    /// probe interval.
     package var awareness: Int
-    /// The highest that ``awareness`` can be.
+    /// The maximum value of ``awareness``.
     package var awarenessMaximum: Int
     package var alive: Int
     package var suspected: Int
@@ -72,7 +73,7 @@ package struct GossipHealth: Sendable, Hashable {
     package var problem: String?
 }
 
-/// Counters of a node: traffic, and drops by reason. They only grow.
+/// Cumulative traffic and drop counters for a node.
 package struct GossipNodeCounters: Sendable, Hashable {
     package var machine = GossipCounters()
     package var drops: [DropReason: Int] = [:]
@@ -85,6 +86,6 @@ package struct GossipNodeCounters: Sendable, Hashable {
     /// Streams that this node opened.
     package var streamsOpened = 0
     package var streamsFailed = 0
-    /// News that was dropped because the queue was full.
+    /// Membership updates dropped because the broadcast queue was full.
     package var newsDropped = 0
 }

@@ -5,7 +5,7 @@ internal import NIOCore
 // ipv6(7): family(2, host order) port(2, network order), then address(4), or flow(4) address(16) scope(4).
 
 extension WireAddress {
-    /// An address in text (inet_pton(3)); nil for a name.
+    /// Parses an IP address literal (inet_pton(3)). Returns nil for a host name.
     package init?(text: String) {
         var bytes = [UInt8](repeating: 0, count: 16)
         if inet_pton(AF_INET, text, &bytes) == 1 {
@@ -28,23 +28,23 @@ extension WireAddress {
         return bytes.last == 1 && bytes.dropLast().allSatisfy { $0 == 0 }
     }
 
-    /// The address in four bytes if it is IPv4: a socket of both families reports IPv4 peers in sixteen.
+    /// The 4-byte form of an IPv4 address. Dual-stack sockets report IPv4 peers as 16-byte mapped addresses.
     var canonical: WireAddress {
         guard let ipv4, count == 16 else { return self }
         return WireAddress([24, 16, 8, 0].map { UInt8(truncatingIfNeeded: ipv4 >> $0) }) ?? self
     }
 
-    /// The family of a socket that is bound to it.
+    /// The socket address family.
     var family: CInt { ipv4 == nil ? AF_INET6 : AF_INET }
 }
 
 extension GossipEndpoint {
     private static let ipv4Length = 16
     private static let ipv6Length = 28
-    /// Room for both families.
+    /// A buffer size in bytes that fits both IPv4 and IPv6 socket addresses.
     static let socketAddressLength = ipv6Length
 
-    /// From a socket address.
+    /// Creates an endpoint from a `sockaddr`.
     ///
     /// - Returns: nil if it is not an IP address.
     init?(socketAddress bytes: UnsafeRawBufferPointer) {
@@ -98,7 +98,7 @@ extension GossipEndpoint {
     }
 }
 
-/// Finds the address at which others reach this host.
+/// Discovers this host's IP address.
 enum LocalAddress {
     /// The address from which the kernel would send to `target` (connect(2) of a datagram socket sends nothing).
     static func toReach(_ target: GossipEndpoint) -> WireAddress? {
@@ -110,7 +110,7 @@ enum LocalAddress {
         return bound(descriptor)?.address
     }
 
-    /// Where a socket is bound (getsockname(2)).
+    /// Returns the local address of a socket (getsockname(2)).
     static func bound(_ descriptor: CInt) -> GossipEndpoint? {
         withUnsafeTemporaryAllocation(byteCount: GossipEndpoint.socketAddressLength, alignment: 8) { buffer in
             var length = socklen_t(buffer.count)

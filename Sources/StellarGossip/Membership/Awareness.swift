@@ -1,6 +1,7 @@
-/// The health of this node in its own view (Lifeguard section IV.A, "local health multiplier"). A node is likely slow
-/// itself if its probes fail although others reach the target, or if it has to refute its own death. It then gives all
-/// other nodes more time.
+/// The local health multiplier (Lifeguard section IV.A).
+///
+/// Failed probes, missing nacks and having to refute a suspicion all suggest that this node itself is slow. They raise
+/// the score, which gives other nodes more time to respond.
 struct Awareness: Sendable, Hashable {
     /// 0 is healthy.
     private(set) var score = 0

@@ -1,20 +1,20 @@
-/// A queue of messages to spread. Each is sent a limited number of times (SWIM section 4.1), the least sent first.
+/// A queue of messages to gossip. Each is sent a limited number of times, least-sent first (SWIM section 4.1).
 ///
-/// A newer message about the same subject replaces the older one. The queue always stays within its limit of bytes: it
-/// drops the messages that were sent most often, because most nodes know them.
+/// A message replaces any older one with the same subject. If the queue exceeds its size limit, it drops the most-sent
+/// messages, which most nodes have already received.
 struct BroadcastQueue: Sendable {
     private struct Item: Sendable {
         var bytes: [UInt8]
-        /// The node, or the application's subject, that it is about.
+        /// The deduplication key: a node name or an application-defined subject.
         var subject: String
         var transmits: Int
         var rank: UInt64
     }
 
-    /// An item in its tier. It has only the fields that are compared: every datagram searches a queue of thousands.
+    /// An entry in a tier. It holds only the sort key and an index, because every datagram searches the queue.
     private struct Place: Sendable {
-        /// The length in the high 16 bits, and below it a number that counts up: of equally long items the newest is
-        /// last.
+        /// The message length in the high 16 bits and an increasing sequence number in the rest, so that the newest of
+        /// several equally long items sorts last.
         var rank: UInt64
         var item: Int32
 
@@ -28,7 +28,7 @@ struct BroadcastQueue: Sendable {
     private var items: [Item?] = []
     private var freeItems: [Int32] = []
     private var itemOfSubject: [String: Int32] = [:]
-    /// The items by number of transmissions. Each tier is sorted by rank, so bisection finds the longest item that
+    /// Items grouped by transmit count. Each tier is sorted by rank, so a binary search finds the longest item that
     /// fits.
     private var tiers: [[Place]] = []
     private var nextNumber: UInt64 = 0
@@ -48,7 +48,7 @@ struct BroadcastQueue: Sendable {
 
     /// Queues a message. It replaces an older one about the same subject.
     ///
-    /// - Parameter bytes: less than 64 KiB, because it must fit a datagram; a longer one counts as dropped.
+    /// - Parameter bytes: The encoded message, smaller than 64 KiB. A longer message is counted as dropped.
     mutating func insert(_ bytes: [UInt8], about subject: String) {
         guard bytes.count <= Place.longest else {
             dropped += 1
@@ -78,10 +78,10 @@ struct BroadcastQueue: Sendable {
     /// Takes messages for one datagram.
     ///
     /// - Parameters:
-    ///   - overhead: bytes that each message costs beside its own.
-    ///   - space: bytes that all messages together may take.
-    ///   - transmitLimit: how often each message is sent; one that reaches it leaves the queue.
-    /// - Returns: the messages, and the subjects of those that left the queue.
+    ///   - overhead: The framing overhead per message, in bytes.
+    ///   - space: The total number of bytes available.
+    ///   - transmitLimit: The number of transmissions after which a message is removed from the queue.
+    /// - Returns: The messages to send, and the subjects of the messages that were removed.
     mutating func take(
         overhead: Int,
         space: Int,
@@ -114,7 +114,7 @@ struct BroadcastQueue: Sendable {
         return (messages, finished)
     }
 
-    /// The index of the longest item of at most `space` bytes; of equally long ones the newest.
+    /// Returns the index of the longest item of at most `space` bytes, preferring the newest.
     private func longest(in tier: Int, within space: Int) -> Int? {
         guard space >= 0, !tiers[tier].isEmpty else { return nil }
         let fitting =
@@ -137,11 +137,11 @@ struct BroadcastQueue: Sendable {
 
     // MARK: Invariants
 
-    /// Asserts what holds after every change.
+    /// Asserts the queue's invariants.
     ///
-    /// - Returns: true, so that a release build can leave it out: `assert(checkInvariants())`.
+    /// - Returns: Always `true`, so that the call can be wrapped in `assert` and omitted from release builds.
     func checkInvariants() -> Bool {
-        // Messages of strangers must not fill the memory.
+        // Untrusted messages must not exhaust memory.
         assert(byteCount <= limit, "\(byteCount) bytes are queued, over the limit of \(limit)")
         // An item without a subject would be sent, and never be replaced by a newer one.
         assert(items.count == itemOfSubject.count + freeItems.count, "an item is lost")
@@ -155,7 +155,7 @@ struct BroadcastQueue: Sendable {
         var bytes = 0
         for (transmits, tier) in tiers.enumerated() {
             for (index, place) in tier.enumerated() {
-                // Bisection finds nothing in a tier that is out of order.
+                // Binary search requires sorted tiers.
                 assert(index == 0 || tier[index - 1].rank < place.rank, "tier \(transmits) is out of order")
                 let item = items[Int(place.item)]
                 assert(item?.rank == place.rank && item?.transmits == transmits, "tier \(transmits) has a stale item")

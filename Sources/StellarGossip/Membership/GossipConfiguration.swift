@@ -1,77 +1,92 @@
-/// How a node gossips. The three presets are memberlist's (`config.go`). Each field says what it costs and brings; `n`
-/// is the number of nodes. Every field may be set; all nodes of a cluster should have the same values.
+/// Timing and size parameters of the gossip protocol.
+///
+/// The ``local``, ``lan`` and ``wan`` presets come from memberlist's `config.go`. All nodes in a cluster should use the
+/// same values. In the formulas below, `n` is the number of nodes.
 package struct GossipConfiguration: Sendable, Hashable {
     // MARK: Probes (SWIM section 3)
 
-    /// How often this node pings one other node, in turn. A dead node is first noticed after about this long, whatever
-    /// n is, because each node probes one and is probed by one; at the latest after `(2n - 1) × probeInterval`. Shorter
-    /// notices sooner, and costs each node two packets in each interval more.
+    /// The time between probes. Each probe pings the next node in round-robin order.
+    ///
+    /// A failure is typically noticed within about one interval, regardless of cluster size, and at worst after `(2n -
+    /// 1) × probeInterval`. A shorter interval detects failures sooner but costs more traffic: two packets per node per
+    /// interval.
     package var probeInterval: Duration
-    /// How long a ping may take before other nodes try. It should be above the 99th percentile of round trips and below
-    /// `probeInterval`: shorter causes needless indirect pings, longer leaves the helpers less time.
+    /// The maximum time to wait for a direct acknowledgement before sending indirect pings.
+    ///
+    /// Set it above the 99th percentile round-trip time and below `probeInterval`. A shorter timeout causes needless
+    /// indirect pings; a longer one leaves them less time to complete.
     package var probeTimeout: Duration
-    /// How many helpers ping a node that did not answer. With a loss of p in each direction, a live node is suspected
-    /// with a probability of about `(1 - (1 - p)²) × (1 - (1 - p)⁴)ᵏ`. More helpers survive more loss; each costs up to
-    /// four packets for each failed ping.
+    /// The number of nodes (helpers) asked to ping a node that did not respond to a direct ping.
+    ///
+    /// With `k` helpers and packet loss `p` in each direction, a live node is suspected with a probability of about `(1
+    /// - (1 - p)²) × (1 - (1 - p)⁴)ᵏ`. Each helper adds up to four packets per failed ping.
     package var indirectChecks: Int
-    /// Whether a node that does not answer a datagram is also pinged on a stream: it is alive if only datagrams are
-    /// lost. Switch it off if such a node should count as dead.
+    /// Whether a node that does not respond over UDP is also pinged over TCP. Disable this to treat a node that is
+    /// reachable only over TCP as dead.
     package var streamPings = true
 
     // MARK: Suspicion (SWIM section 4.2, Lifeguard section IV.B)
 
-    /// A suspicion lasts at least `suspicionMultiplier × max(1, log10 n) × probeInterval` before the node is declared
-    /// dead. In that time the node can receive the suspicion and refute it. `suspicionMultiplier - 2` other nodes have
-    /// to confirm a suspicion for this shortest time. Longer forgives longer pauses and finds dead nodes later.
+    /// Scales the time that a suspected node has to refute the suspicion before it is declared dead.
+    ///
+    /// The minimum timeout is `suspicionMultiplier × max(1, log10 n) × probeInterval`. It applies once
+    /// `suspicionMultiplier - 2` other nodes confirm the suspicion. A higher value tolerates longer pauses but detects
+    /// failures later.
     package var suspicionMultiplier: Int
-    /// A suspicion without confirmations lasts this many times as long; with c of k confirmations
-    /// `max - (max - min) × ln(c + 1) / ln(k + 1)`. So a node that receives nothing does not evict healthy nodes.
-    /// 1 switches this off.
+    /// The ratio of the maximum suspicion timeout to the minimum. Set it to 1 for a fixed timeout.
+    ///
+    /// With `c` of `k` confirmations, the timeout is `max - (max - min) × ln(c + 1) / ln(k + 1)`. This keeps a node
+    /// that cannot receive packets from evicting healthy nodes.
     package var suspicionMaximumMultiplier: Int
-    /// The highest multiplier of the time of a node's probes, while it notices that it is slow itself (Lifeguard
-    /// section IV.A). Higher suspects healthy nodes less; a slow node then finds dead nodes that much later. 1 switches
-    /// this off.
+    /// The maximum factor by which a node slows its probes while it is unhealthy (Lifeguard section IV.A).
+    ///
+    /// A higher value causes fewer false suspicions, but a slow node detects failures later. Set it to 1 to disable the
+    /// feature.
     package var awarenessMaximum: Int
 
     // MARK: Gossip (SWIM section 4.1)
 
-    /// How often news is gossiped. It reaches all nodes in about `log(n) / log(1 + gossipNodes)` intervals. Shorter is
-    /// faster, in more and smaller packets.
+    /// The time between gossip rounds. An update reaches all nodes in about `log(n) / log(1 + gossipNodes)` rounds. A
+    /// shorter interval spreads updates faster, using more and smaller packets.
     package var gossipInterval: Duration
-    /// How many nodes get news in each interval, in one packet each.
+    /// The number of nodes that receive a packet in each gossip round.
     package var gossipNodes: Int
-    /// For how long after its death a node still gets news, so that a node that was wrongly declared dead can refute
-    /// it. After that the membership forgets the node; `Rejoin` still looks for it (``RejoinConfiguration``).
+    /// How long a dead node continues to receive gossip, so that it can refute a false report. After that it is removed
+    /// from the member list, but ``Rejoin`` keeps trying to reconnect to it.
     package var gossipToTheDead: Duration
-    /// Each node sends each message `retransmitMultiplier × ⌈log10(n + 1)⌉` times. More survives more loss.
+    /// Scales retransmissions: each node sends each message `retransmitMultiplier × ⌈log10(n + 1)⌉` times. A higher
+    /// value tolerates more packet loss.
     package var retransmitMultiplier: Int
 
     // MARK: Push/pull
 
-    /// How often this node exchanges its whole state with one other node. From 33 nodes on the interval is
-    /// `pushPullInterval × (⌈log2 n - 5⌉ + 1)`, because the cost for each node grows with n. Shorter repairs sooner
-    /// what gossip missed.
+    /// The time between full state exchanges with another node, which repair updates that gossip missed.
+    ///
+    /// Above 32 nodes, the effective interval is `pushPullInterval × (⌈log2 n - 5⌉ + 1)`, because each exchange costs
+    /// more.
     package var pushPullInterval: Duration
-    /// How long a stream may take, including its connection: a push/pull, a message, a stream that a peer opens.
-    /// Shorter frees the places of slow streams sooner, and fails if a whole state does not get through in time.
+    /// The timeout for an inbound or outbound TCP stream, including the connection setup. It must be long enough to
+    /// transfer the full state.
     package var streamTimeout: Duration
 
     // MARK: Limits
 
-    /// Bytes of a datagram with all layers: small enough for every path to carry unfragmented. 1400 leaves room for
-    /// IPv6, tunnels and VXLAN in Ethernet's 1500. Larger carries more news in fewer packets, if the paths allow it.
+    /// The maximum UDP payload in bytes, including all gossip framing. It should fit every path without fragmentation.
+    /// The default leaves room for IPv6, tunnels and VXLAN within a 1500-byte MTU.
     package var datagramBytes = 1400
-    /// Bytes of news that may wait to be sent. Four megabytes are about thirty thousand messages; above that the queue
-    /// drops the messages that were sent most often.
+    /// The maximum size of the membership update queue, in bytes. The default holds about 30,000 messages. When the
+    /// queue is full, the most-sent messages are dropped.
     package var queueBytes = 4 << 20
-    /// Bytes of the application's messages that may wait to be sent. At three datagrams each 200 ms it takes some
-    /// seconds to send that many often enough; an application gets older messages faster by a request.
+    /// The maximum size of the user broadcast queue, in bytes. At three datagrams every 200 ms, a full queue takes
+    /// several seconds to drain. Applications should fetch a larger backlog directly from a peer.
     package var userQueueBytes = 32 << 10
-    /// How long after a node's death another address may take its name. Zero: at once, because a machine that comes
-    /// back under a new address is the usual case here. nil: never, as in memberlist.
+    /// The time after a node's death before another address may claim its name.
+    ///
+    /// The default is zero, because nodes often return with a new IP address. If nil, names are never reclaimed, as in
+    /// memberlist.
     package var reclaimAfter: Duration? = .zero
 
-    /// Nodes on one machine.
+    /// Settings for nodes on a single host.
     package static let local = GossipConfiguration(
         probeInterval: .seconds(1),
         probeTimeout: .milliseconds(200),
@@ -87,7 +102,7 @@ package struct GossipConfiguration: Sendable, Hashable {
         streamTimeout: .seconds(1)
     )
 
-    /// Nodes in one data centre.
+    /// Settings for nodes in one data center.
     package static let lan = GossipConfiguration(
         probeInterval: .seconds(1),
         probeTimeout: .milliseconds(500),
@@ -103,7 +118,7 @@ package struct GossipConfiguration: Sendable, Hashable {
         streamTimeout: .seconds(10)
     )
 
-    /// Nodes all over the world.
+    /// Settings for nodes connected over a wide-area network.
     package static let wan = GossipConfiguration(
         probeInterval: .seconds(5),
         probeTimeout: .seconds(3),

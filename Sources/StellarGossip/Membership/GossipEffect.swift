@@ -1,12 +1,11 @@
-/// What the machine wants done. The driver runs effects in order and decides nothing.
+/// An action that ``MembershipMachine`` asks its driver to perform. The driver must run effects in order.
 package enum GossipEffect: Sendable, Hashable {
-    /// Messages for one datagram; the codec wraps them.
+    /// Send the messages in one datagram.
     case send([[UInt8]], to: GossipEndpoint, hasChecksum: Bool)
-    /// A ping on a stream. Whether the kernel of the other machine accepts the connection goes to
-    /// ``MembershipMachine/streamConnected(sequence:_:now:)``, an acknowledgement in time to
-    /// ``MembershipMachine/streamAnswered(sequence:)``.
+    /// Send a ping over TCP. Report the connection result to ``MembershipMachine/streamConnected(sequence:_:now:)``,
+    /// and an acknowledgement before the deadline to ``MembershipMachine/streamAnswered(sequence:)``.
     case pingOnStream(Ping, to: GossipEndpoint, deadline: GossipTime)
-    /// A push/pull with a known node.
+    /// Start a push/pull with a known node.
     case pushPull(with: GossipEndpoint)
     case event(GossipEvent)
     /// Deliver an application's message.
@@ -22,10 +21,10 @@ package enum GossipEvent: Sendable, Hashable {
     case updated(Member)
     /// Two live nodes have one name; the other one is at `other`.
     case conflict(Member, other: GossipEndpoint)
-    /// This node left: its leave message was sent as often as the formula requires.
+    /// This node's leave message has reached its retransmit limit.
     case leaveSent
-    /// Datagrams to a node are lost although streams reach it: a firewall, or an MTU.
+    /// A node is reachable over TCP but not UDP, usually because of a firewall or an MTU problem.
     case datagramsLost(Member)
-    /// This node slept for this long: its process was stopped, or its computer suspended.
+    /// This process was paused, or the host suspended, for the given time.
     case slept(Duration)
 }

@@ -1,7 +1,6 @@
-/// A moment of a clock that only goes forward, from an arbitrary start. The driver reads ``GossipClock``, the
-/// simulation its own clock.
+/// An instant on a monotonic clock with an arbitrary epoch: ``GossipClock`` or a simulated clock.
 package struct GossipTime: Sendable, Hashable, Comparable {
-    /// Nanoseconds since the clock's start: 292 years fit.
+    /// Nanoseconds since the clock's epoch. The range covers 292 years.
     package var nanoseconds: Int64
 
     package init(nanoseconds: Int64) {

@@ -1,15 +1,14 @@
-/// Compares incarnations in the serial number arithmetic of RFC 1982: after 2³² - 1 comes 1.
+/// Compares incarnation numbers using serial number arithmetic (RFC 1982). The successor of 2³² - 1 is 1.
 ///
-/// memberlist compares them as plain numbers, so one forged message with the highest incarnation is final: the accused
-/// node has no higher one to refute it with. Here each incarnation has a successor, so a node can always refute. Nodes
-/// of both kinds agree unless somebody forges: incarnations start at 1, and 2³¹ refutations take longer than any
-/// cluster lives.
+/// memberlist compares incarnations as plain integers, so a forged message with the maximum value can never be refuted.
+/// Here every incarnation has a successor. The two schemes agree in normal operation, because incarnations start at 1
+/// and no cluster lives long enough for 2³¹ refutations.
 enum Incarnation {
     private static let half: UInt32 = 1 << 31
 
     static func isLater(_ one: UInt32, than other: UInt32) -> Bool {
         let distance = one &- other
-        // RFC 1982 leaves the order of two numbers half-way around open. One must be later, or both sides would wait.
+        // RFC 1982 leaves numbers exactly 2³¹ apart unordered. Break the tie, or neither side would yield.
         return distance != 0 && (distance < half || distance == half && one < other)
     }
 

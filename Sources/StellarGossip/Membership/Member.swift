@@ -1,25 +1,24 @@
-/// A node, as this one sees it.
+/// The local view of one cluster member.
 ///
-/// Each node of a cluster holds one for every other node, and a simulation holds thousands for each of thousands of
-/// nodes. So the fields that every message is compared with stand together at the beginning, and rarely used state is
-/// boxed.
+/// A simulation holds millions of these values, so the layout matters: the fields compared for every message come
+/// first, and rarely used state is boxed.
 package struct Member: Sendable, Hashable {
-    /// Unique in the cluster.
+    /// The node's name, unique in the cluster.
     package var name: String
     /// The bytes that the node announced; see ``WireAddress``.
     package var address: WireAddress
     package var port: UInt16
     package var versions: ProtocolVersions
-    /// Counts the node's claims about itself; only the node raises it.
+    /// The version of the node's state (SWIM section 4.2). Only the node itself increments it.
     package var incarnation: UInt32
     package var state: NodeState
-    /// The application's, at most ``WireLimits/metadata`` bytes.
+    /// Application metadata, at most ``WireLimits/metadata`` bytes.
     package var metadata: [UInt8]
-    /// When it entered this state.
+    /// The time at which the member entered its current state.
     package var since: GossipTime
-    /// When this node last saw it alive; while it is alive, when it became so.
+    /// The time at which the member was last seen alive. For a live member, the time at which it became alive.
     package var lastSeen: GossipTime
-    /// nil until a ping was answered.
+    /// The round-trip time estimate, or nil until a ping is acknowledged.
     package var roundTrip: RoundTrip?
     private var doubt = Doubt.none
 
@@ -44,13 +43,13 @@ package struct Member: Sendable, Hashable {
         lastSeen = since
     }
 
-    /// On the heap: nearly all members have no suspicion.
+    /// Boxed, because almost no members are suspected.
     private indirect enum Doubt: Sendable, Hashable {
         case none
         case suspected(Suspicion)
     }
 
-    /// The suspicion against it, while its state is `suspect`.
+    /// The active suspicion, while the state is `suspect`.
     var suspicion: Suspicion? {
         get { if case .suspected(let suspicion) = doubt { suspicion } else { nil } }
         set { doubt = newValue.map { .suspected($0) } ?? .none }
@@ -66,7 +65,7 @@ package struct Member: Sendable, Hashable {
     }
 }
 
-/// Where a node listens, with datagrams and streams.
+/// The IP address and port on which a node accepts UDP and TCP traffic.
 package struct GossipEndpoint: Sendable, Hashable, CustomStringConvertible {
     package var address: WireAddress
     package var port: UInt16

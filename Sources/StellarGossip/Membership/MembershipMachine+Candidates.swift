@@ -1,26 +1,27 @@
-/// Nodes that others name, and that have not answered yet.
+/// Verifies newly announced nodes (candidates) before adding them to the member list.
 ///
-/// memberlist takes every alive message for a node. Without a key anyone can send them, and invented nodes then take the
-/// place of real ones: in the round of probes, among the receivers of gossip, in lists and files. This machine pings a new
-/// node at once. The node becomes a member when it answers, and only then is the news of it passed on.
+/// memberlist adds a member for every alive message. Without encryption, anyone can forge such messages, and the fake
+/// nodes then crowd out real ones as probe and gossip targets. This implementation pings a new node first, and adds it
+/// and forwards its announcement only after it responds.
 extension MembershipMachine {
     struct Candidate: Sendable, Hashable {
         var claim: Alive
-        /// Of all its pings.
+        /// The sequence number shared by all pings to this candidate.
         var sequence: UInt32
-        /// Of the next attempt.
+        /// The time of the next attempt.
         var due: GossipTime
         var attempts = 1
-        /// It answered on a stream; it becomes a member with the next attempt.
+        /// Whether the candidate responded over TCP. If so, it is admitted at the next attempt.
         var hasStreamAck = false
     }
 
-    /// A node joins its peers within a second, even if they are this many. An invented one takes a place for two.
+    /// The maximum number of pending candidates. A real node is admitted within a second; a fake one occupies an entry
+    /// for about two.
     static let maximumCandidates = 1024
-    /// Attempts for one candidate. The first two are a ping each, in case one is lost. The last one also asks other nodes to
-    /// ping it, and pings it on a stream.
+    /// The number of attempts per candidate. The first two are direct pings. The last adds indirect pings and a TCP
+    /// ping.
     static let maximumAttempts = 3
-    /// Last attempts that start at one time: each may cost a connection to an address that a stranger chose.
+    /// The maximum number of final attempts started at once. Each may connect to an address chosen by an attacker.
     static let maximumLastAttempts = 16
 
     mutating func consider(_ claim: Alive, now: GossipTime) {
@@ -96,7 +97,7 @@ extension MembershipMachine {
         effects.append(.pingOnStream(ping, to: claim.endpoint, deadline: candidate.due))
     }
 
-    /// - Returns: whether the acknowledgement was for a ping of a candidate, which is a member now.
+    /// - Returns: Whether the acknowledgement came from a candidate, which is then admitted.
     mutating func receiveCandidateAck(
         _ sequence: UInt32,
         now: GossipTime,
@@ -107,7 +108,7 @@ extension MembershipMachine {
         return true
     }
 
-    /// A candidate that pings this node exists.
+    /// Treats a ping from a candidate as proof that it exists.
     mutating func receivePing(
         of node: String,
         from source: GossipEndpoint,
@@ -136,7 +137,7 @@ extension MembershipMachine {
         if let index = candidateOrder.firstIndex(of: candidate.sequence) { candidateOrder.remove(at: index) }
     }
 
-    /// A candidate left or died before it answered.
+    /// Removes a candidate that left or died before it responded.
     mutating func removeCandidate(_ claim: Dead) {
         guard let candidate = candidates[claim.node],
             !Incarnation.isLater(candidate.claim.incarnation, than: claim.incarnation)
@@ -144,7 +145,7 @@ extension MembershipMachine {
         removeCandidate(claim.node)
     }
 
-    /// Starts again with all candidates, because this node slept.
+    /// Restarts verification of all candidates after a suspend.
     mutating func restartCandidates(now: GossipTime) {
         for sequence in candidateOrder {
             guard let name = candidateNames[sequence] else { continue }

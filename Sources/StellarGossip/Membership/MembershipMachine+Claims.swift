@@ -1,4 +1,4 @@
-/// Alive, suspect and dead messages, and when they apply (SWIM section 4.2; memberlist, `state.go`).
+/// Handles alive, suspect and dead messages (SWIM section 4.2; memberlist, `state.go`). Their order of precedence is:
 ///
 ///     alive(i) < suspect(i) < dead(i) < alive(i + 1)
 ///
@@ -10,7 +10,7 @@ extension MembershipMachine {
         var claim = claim
         // Version 1 of the protocol has no ports: its nodes all use the same one.
         if claim.port == 0 { claim.port = own.port }
-        guard !claim.node.isEmpty, claim.address.isOfOneHost, claim.versions?.isSound ?? true, isAccepted(claim) else {
+        guard !claim.node.isEmpty, claim.address.isUnicast, claim.versions?.isSound ?? true, isAccepted(claim) else {
             counters.unsoundClaims += 1
             return
         }
@@ -27,14 +27,15 @@ extension MembershipMachine {
         accept(claim, slot, now: now)
     }
 
-    /// The check may cost a signature, and nearly every claim repeats what is known. This node refutes those about itself.
+    /// Runs the application's check, which may verify a signature. It is skipped for claims that repeat known state,
+    /// and for claims about this node, which are refuted instead.
     private func isAccepted(_ claim: Alive) -> Bool {
         guard let accepts, claim.node != name else { return true }
         let known = slotOfName[claim.node].map { self[$0].claim } ?? candidates[claim.node]?.claim
         return known?.metadata == claim.metadata && known?.address == claim.address || accepts(claim)
     }
 
-    /// Makes a node that answered a member.
+    /// Adds a verified candidate to the member list.
     mutating func admit(_ claim: Alive, now: GossipTime, using random: inout some RandomNumberGenerator) {
         guard order.count < Self.maximumMembers, hasRoom(for: claim) else {
             counters.refusedMembers += 1
@@ -63,13 +64,14 @@ extension MembershipMachine {
             slots.append(member)
         }
         slotOfName[claim.node] = slot
-        // At a random place of the round. At its end, all nodes would probe a new one at the same time, or late.
+        // Insert at a random position. If it were appended, all nodes would probe it late or at the same time.
         order.append(slot)
         order.swapAt(order.count - 1, Int.random(in: order.indices, using: &random))
         accept(claim, slot, now: now)
     }
 
-    /// Without a key, one machine can answer for any number of names.
+    /// Enforces the per-host and per-endpoint limits. Without encryption, one host could respond for any number of
+    /// names.
     private func hasRoom(for claim: Alive) -> Bool {
         var (names, members) = (0, 0)
         for slot in order {
@@ -79,8 +81,8 @@ extension MembershipMachine {
             members += 1
             if member.port == claim.port { names += 1 }
         }
-        let limit = claim.address.isLoopback ? Self.maximumMembersOfLoopback : Self.maximumMembersOfOneHost
-        return names < Self.maximumNamesOfOneEndpoint && members < limit
+        let limit = claim.address.isLoopback ? Self.maximumLoopbackMembers : Self.maximumMembersPerHost
+        return names < Self.maximumNamesPerEndpoint && members < limit
     }
 
     /// Applies an alive message: the node is alive, and the message is spread.
@@ -115,7 +117,7 @@ extension MembershipMachine {
         guard !isLeaving else { return }
         let me = own
         if !me.address.isSameHost(as: claim.address) || me.port != claim.port {
-            // Another node has our name, or it is this node's own address before a restart, where nobody answers.
+            // Either another node uses our name, or the claim has our own address from before a restart.
             contest(ownSlot, claim, now: now)
             return
         }
@@ -236,7 +238,7 @@ extension MembershipMachine {
     }
 
     /// Forgets dead and left nodes whose news has had time to spread.
-    mutating func forgetTheDead(now: GossipTime) {
+    mutating func removeExpiredMembers(now: GossipTime) {
         let forgotten = order.filter { slot in
             guard let member = slots[slot], slot != ownSlot else { return false }
             return !member.isPresent && now - member.since > configuration.gossipToTheDead
@@ -248,7 +250,7 @@ extension MembershipMachine {
 
     // MARK: This node
 
-    /// Refutes a message about this node, with a higher incarnation.
+    /// Refutes a message about this node by announcing a higher incarnation.
     mutating func refute(_ accused: UInt32) {
         counters.refutations += 1
         awareness.apply(1)
@@ -260,11 +262,10 @@ extension MembershipMachine {
         announce(me)
     }
 
-    /// Sends the refutation again, to a node that still says what it refutes, and to others.
+    /// Resends the refutation to a node that is still spreading the refuted claim, and gossips it again.
     ///
-    /// Gossip goes to random nodes, so now and then one misses it, and would declare this node dead although its pings
-    /// are answered. While the refutation is still being spread, nothing more is sent: forged claims cost no more than
-    /// that.
+    /// Gossip is random, so a node occasionally misses a refutation and would then declare this node dead. Nothing is
+    /// sent while the refutation is still queued, which bounds the cost of forged claims.
     private mutating func repeatRefutation(to accuser: String) {
         guard !isLeaving, !queue.contains(subject: name) else { return }
         announce(own)
@@ -277,9 +278,9 @@ extension MembershipMachine {
         queue.insert(member.claim.encoded(), about: member.name)
     }
 
-    /// Sets and announces new metadata of this node.
+    /// Updates this node's metadata and announces it.
     ///
-    /// - Returns: false if it is longer than ``WireLimits/metadata``; then nothing changed.
+    /// - Returns: `false`, leaving the metadata unchanged, if it exceeds ``WireLimits/metadata`` bytes.
     package mutating func update(metadata: [UInt8]) -> Bool {
         guard metadata.count <= WireLimits.metadata else { return false }
         var me = own
@@ -291,8 +292,10 @@ extension MembershipMachine {
         return true
     }
 
-    /// Leaves the cluster. ``GossipEvent/leaveSent`` follows once the leave message was sent often enough; the machine
-    /// must run until then, and continues to answer pings afterwards.
+    /// Starts leaving the cluster.
+    ///
+    /// Keep running the machine until it reports ``GossipEvent/leaveSent``. It continues to acknowledge pings
+    /// afterwards.
     package mutating func leave(now: GossipTime) {
         guard !isLeaving else { return }
         isLeaving = true

@@ -1,8 +1,8 @@
 /// Skips periodic push/pulls that would change nothing. They would be most of an idle node's traffic.
 ///
-/// Shortly before a push/pull is due, a probe carries a checksum of the member list. If the probed node confirms that it has
-/// the same list, the push/pull is skipped. Otherwise the push/pull goes to that node, so differences are repaired as fast
-/// as without the comparison.
+/// Shortly before a push/pull is due, a probe carries a checksum of the member list. If the probed node confirms that
+/// it has the same list, the push/pull is skipped. Otherwise the push/pull goes to that node, so differences are
+/// repaired as fast as without the comparison.
 extension MembershipMachine {
     struct Comparison: Sendable, Hashable {
         /// The checksum that was sent.

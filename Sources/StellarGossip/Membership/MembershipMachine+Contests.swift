@@ -1,8 +1,8 @@
-/// Two addresses that claim one name: a machine came back with a new address, or two machines have the same name.
+/// Resolves name conflicts (contests), which occur if a node returns with a new address or two nodes share a name.
 ///
-/// memberlist refuses the new address until the old node is dead, and by default even then. This machine pings both. If
-/// both answer, both are alive, and it reports a conflict. If only the newcomer answers, the newcomer gets the name at
-/// once. If the newcomer does not answer, its claim is from before a restart, or forged.
+/// memberlist rejects the new address until the old node is dead, and by default even then. This implementation pings
+/// both addresses. If both respond, it reports a conflict. If only the new address responds, that address takes over
+/// the name immediately. If the new address does not respond, the claim is stale or forged and is ignored.
 extension MembershipMachine {
     /// A name that another address claims.
     struct Contest: Sendable, Hashable {
@@ -21,9 +21,9 @@ extension MembershipMachine {
             let isFree =
                 holder.state == .left
                 || configuration.reclaimAfter.map { now - holder.since >= $0 } ?? false
-            // The incarnations are not compared: the newcomer is another life, which counts from 1.
+            // Do not compare incarnations: a restarted node counts from 1 again.
             if isFree {
-                // A contest from before the holder's death would bring back the claim that began it, an older one.
+                // Cancel any earlier contest, which would otherwise restore its older claim.
                 contested[slot] = nil
                 accept(claim, slot, now: now)
             } else {
@@ -85,7 +85,7 @@ extension MembershipMachine {
         }
     }
 
-    /// Pings again, because this node slept.
+    /// Restarts all contests after a suspend.
     mutating func restartContests(now: GossipTime) {
         let claims = contested.sorted { $0.key < $1.key }.map { ($0.key, $0.value.claim) }
         contested = [:]

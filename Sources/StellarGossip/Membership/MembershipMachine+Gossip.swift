@@ -1,5 +1,6 @@
-/// Spreading news (SWIM section 4.1): with every ping and acknowledgement, and to a few random nodes in each interval,
-/// so that it spreads faster than probes do.
+/// Disseminates membership updates, called news in this module (SWIM section 4.1).
+///
+/// Updates are piggybacked on pings and acknowledgements, and also sent to a few random nodes in every gossip interval.
 extension MembershipMachine {
     mutating func gossip(now: GossipTime, using random: inout some RandomNumberGenerator) {
         guard !hasNoNews else { return }
@@ -25,7 +26,7 @@ extension MembershipMachine {
         return true
     }
 
-    /// Sends messages to a member, with as much news as fits beside them.
+    /// Sends messages to a member, piggybacking as many queued updates as fit.
     mutating func send(_ messages: [[UInt8]], to member: Member) {
         send(messages, to: member.endpoint, hasChecksum: member.understandsChecksum)
     }
@@ -46,16 +47,16 @@ extension MembershipMachine {
         let (news, finished) = queue.take(overhead: overhead, space: space, transmitLimit: limit)
         if isLeaving, finished.contains(name) { effects.append(.event(.leaveSent)) }
         guard !userQueue.isEmpty else { return news }
-        // Membership comes first: without it no message reaches anybody.
+        // Membership updates take priority, because user messages depend on an accurate member list.
         let left = space - news.reduce(0) { $0 + $1.count + overhead }
         return news + userQueue.take(overhead: overhead, space: left, transmitLimit: limit).messages
     }
 
-    /// Queues an application's message; this node sends it as often as news. The application of each receiver decides
-    /// whether to broadcast it in turn.
+    /// Queues a user message, which is retransmitted as often as a membership update. Receivers do not forward it
+    /// unless their application broadcasts it again.
     ///
-    /// - Parameter subject: a later message about the same subject replaces it.
-    /// - Returns: false if it does not fit a datagram.
+    /// - Parameter subject: A deduplication key. The message replaces any queued message with the same subject.
+    /// - Returns: `false` if the message does not fit in a datagram.
     @discardableResult
     package mutating func broadcast(_ message: [UInt8], about subject: String) -> Bool {
         let bytes = GossipMessage.user(message).encoded()

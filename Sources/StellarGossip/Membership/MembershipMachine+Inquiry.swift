@@ -1,49 +1,51 @@
-/// Closer looks at a node that seems to be gone.
+/// Fast failure detection, an extension to SWIM.
 ///
-/// A suspicion lasts for several intervals, as silence has other causes: this node may be cut off, the other one may be slow, or
-/// paused. Two things show which it is. Helpers that report the same silence show that this node is not cut off. And the kernel
-/// of a machine accepts connections for a node that is slow or paused.
+/// A SWIM suspicion lasts several probe intervals, because a missing acknowledgement may also mean that this node is
+/// cut off or that the target is slow. Two signals rule those cases out. Nacks from helpers show that this node is not
+/// cut off. And the kernel still accepts TCP connections for a process that is slow or paused.
 ///
-/// - Nobody gets an answer, and its machine **refuses** a connection: no process listens there, so the node is dead at once.
-/// - Nobody gets an answer, and its machine **does not respond** to a connection: the node is suspected as usual, and asked for
-///   again, through more helpers. If the outcome is the same, it is dead, two intervals after the first ping.
-/// - Anything else is a suspicion as in SWIM.
+/// - If no ping is acknowledged and the host **refuses** the connection, no process is listening. The node is declared
+///   dead immediately.
+/// - If no ping is acknowledged and the connection gets **no response**, the node is suspected and probed again through
+///   more helpers (an inquiry). If the result is the same, it is declared dead two intervals after the first ping.
+/// - In all other cases the normal SWIM suspicion applies.
 extension MembershipMachine {
-    /// Whether a node is alive, as far as others and the kernel of its machine say.
+    /// The results of the indirect pings and the TCP connection attempt.
     struct Evidence: Sendable, Hashable {
-        /// Helpers that report if they get no answer either, and how many did.
+        /// The number of helpers that are expected to send a nack, and the number that did.
         var expectedNacks = 0
         var nacks = 0
         var connection: Connection?
 
-        /// Most helpers get no answer; the others may be dead, too. Without helpers, its machine has to say so.
+        /// Whether a majority of helpers sent a nack (the rest may be dead too). Without helpers, a refused connection
+        /// is required.
         var isConfirmed: Bool { expectedNacks == 0 ? connection == .refused : nacks * 2 > expectedNacks }
     }
 
-    /// What the kernel of the node's machine says to a connection.
+    /// The result of a TCP connection attempt.
     enum Connection: Sendable, Hashable {
         case accepted
-        /// No process has the port.
+        /// No process is listening on the port.
         case refused
     }
 
     struct Inquiry: Sendable, Hashable {
         var slot: Int
         var name: String
-        /// Of the suspicion. With a higher one, the node has refuted it.
+        /// The suspected incarnation. A higher one means that the node has refuted the suspicion.
         var incarnation: UInt32
-        /// Of all its pings.
+        /// The sequence number shared by all pings of this inquiry.
         var sequence: UInt32
-        /// When the node is pinged once more, in case a packet was lost; nil after that.
+        /// The time of a second ping, in case the first was lost. Nil once it has been sent.
         var middle: GossipTime?
         var end: GossipTime
         var evidence = Evidence()
     }
 
-    /// More than for a probe: the answer has to be right.
+    /// The number of helpers in an inquiry. It is higher than for a probe because the result can declare a node dead.
     static let inquiryHelpers = 5
 
-    /// Whether the evidence of a probe allows a closer look.
+    /// Returns whether a failed probe justifies an inquiry.
     func isLikelyGone(_ probe: Probe) -> Bool {
         probe.isStreamPinged && probe.evidence.isConfirmed && probe.evidence.connection != .accepted
     }
@@ -69,7 +71,7 @@ extension MembershipMachine {
         inquiry = started
     }
 
-    /// Pings the node with datagram and stream. It gets the suspicion, too, so that it can refute.
+    /// Pings the node over UDP and TCP, including the suspicion so that the node can refute it.
     private mutating func ping(_ target: Member, _ inquiry: Inquiry) {
         let ping = ownPing(to: target.name, sequence: inquiry.sequence)
         let suspicion = Suspect(node: target.name, incarnation: target.incarnation, from: name)
@@ -95,7 +97,7 @@ extension MembershipMachine {
         }
     }
 
-    /// Takes the kernel's answer to the connection of a ping on a stream.
+    /// Records whether the target's host accepted or refused the connection for a TCP ping.
     package mutating func streamConnected(sequence: UInt32, _ isAccepted: Bool, now: GossipTime) {
         let connection = isAccepted ? Connection.accepted : .refused
         if probe?.sequence == sequence { probe?.evidence.connection = connection }
@@ -104,7 +106,7 @@ extension MembershipMachine {
         assert(checkInvariants())
     }
 
-    /// Ends a probe early whose outcome is certain.
+    /// Ends the probe early if the connection was refused and the helpers confirm the failure.
     mutating func concludeIfRefused(now: GossipTime) {
         guard let current = probe, current.evidence.connection == .refused, current.evidence.expectedNacks > 0,
             current.evidence.isConfirmed, let target = slots[current.slot], target.name == current.name
@@ -114,11 +116,12 @@ extension MembershipMachine {
         declareDead(target, now: now)
     }
 
-    /// Larger clusters rely on gossip alone, which repeats a message more often there.
+    /// The largest cluster in which a death is reported directly to every node. Larger clusters rely on gossip, which
+    /// retransmits more often at that size.
     static let maximumDirectReports = 512
 
-    /// Reports the death to each node, too. Gossip now and then misses one, and without a suspicion of its own that node would lead
-    /// requests to the dead one until it has probed it itself.
+    /// Declares a node dead and notifies each member directly. A member that missed the gossip would keep routing
+    /// requests to the dead node until its own probe failed.
     private mutating func declareDead(_ target: Member, now: GossipTime) {
         let dead = Dead(node: target.name, incarnation: target.incarnation, from: name)
         receive(dead, now: now)
@@ -129,7 +132,7 @@ extension MembershipMachine {
         }
     }
 
-    /// Something outside of gossip, such as a connection that broke, says that a node may be gone: it is probed next.
+    /// Moves a node to the front of the probe order, for example because an application connection to it broke.
     package mutating func doubt(_ name: String, now: GossipTime) {
         guard let slot = slotOfName[name], slot != ownSlot, self[slot].isPresent, probe?.slot != slot,
             !doubted.contains(name), doubted.count < Self.maximumDoubted
@@ -139,10 +142,10 @@ extension MembershipMachine {
         assert(checkInvariants())
     }
 
-    /// Nodes that are probed before it is their turn. A machine room may lose its power.
+    /// The maximum number of nodes queued for an early probe. Many can fail at once, for example in a power outage.
     static let maximumDoubted = 64
 
-    /// The first doubted node that is still there.
+    /// Returns the slot of the next node queued for an early probe that is still a live member.
     mutating func nextDoubted() -> Int? {
         while !doubted.isEmpty {
             let name = doubted.removeFirst()

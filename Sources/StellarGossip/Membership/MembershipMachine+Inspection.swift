@@ -1,4 +1,4 @@
-/// What the simulation checks after each step. It is cheap, because a run has millions of steps.
+/// Accessors for the simulation's checks. They must be cheap, because a run has millions of steps.
 extension MembershipMachine {
     package var ownState: NodeState { slots[ownSlot]?.state ?? .left }
 
@@ -7,6 +7,6 @@ extension MembershipMachine {
     /// The incarnation of a known node; nil for an unknown one.
     package func incarnation(of name: String) -> UInt32? { slotOfName[name].flatMap { slots[$0]?.incarnation } }
 
-    /// Bytes of news that wait to be sent.
+    /// The size of the membership update queue, in bytes.
     package var queuedBytes: Int { queue.byteCount }
 }

@@ -1,20 +1,19 @@
-/// What must hold after every event. Debug builds assert it.
+/// Invariants, asserted in debug builds.
 ///
-/// The simulation handles millions of events, so ``checkInvariants()`` looks at a few counts only. ``checkTables()``
-/// looks at every member and every queued message, after events that do so themselves: a push/pull, and the start of a
-/// round of probes.
+/// ``checkInvariants()`` runs after every event and compares only a few counts. ``checkTables()`` scans every member
+/// and queued message, so it runs only after a push/pull and at the start of a probe round.
 extension MembershipMachine {
     /// Asserts the cheap invariants, after each event.
     ///
-    /// - Returns: true, so that a release build can leave it out: `assert(checkInvariants())`.
+    /// - Returns: Always `true`, so that the call can be wrapped in `assert` and omitted from release builds.
     func checkInvariants() -> Bool {
-        // Every member has one place in the round. One without a place would never be probed, and never be found dead.
+        // A member missing from the probe order would never be detected as dead.
         assert(order.count == slotOfName.count, "the round of probes has not each member once")
         assert(slots.count == order.count + freeSlots.count, "a slot is lost")
         assert(probeIndex <= order.count, "the round of probes ended without a new one")
         // The time-outs and the number of transmissions grow with this count.
         assert((0...order.count).contains(presentCount), "the count of present members is wrong")
-        // A node in doubt about itself would spread its own death.
+        // A node that suspected itself would gossip its own death.
         assert(ownState == (isLeaving ? .left : .alive), "this node is \(ownState) in its own view")
         if let probe {
             // Otherwise the machine would wait for a time that has no handler.
@@ -22,13 +21,13 @@ extension MembershipMachine {
             // More nacks than helpers would lower the awareness score of a node that is slow.
             assert(probe.evidence.nacks <= probe.evidence.expectedNacks, "a nack without a helper was counted")
         }
-        // The deadline looks at the first relay only: behind one that has ended, the others would have no timer.
+        // Only the first relay sets the deadline, so a finished relay at the front would block the others' timers.
         assert(relayOrder.count == relays.count, "\(relays.count) relays wait, \(relayOrder.count) have a timer")
         assert(relayOrder.first.map { relays[$0] != nil } ?? true, "the next timer is for a relay that has ended")
-        // Requests of strangers must not fill the memory.
+        // Untrusted requests must not exhaust memory.
         assert(relays.count <= Self.maximumRelays, "\(relays.count) relays")
         assert(contested.count <= Self.maximumContests, "\(contested.count) contests")
-        // A candidate without a timer would stay one.
+        // A candidate without a timer would never be admitted or removed.
         assert(
             candidates.count == candidateOrder.count,
             "\(candidates.count) candidates, \(candidateOrder.count) timers"
@@ -41,7 +40,7 @@ extension MembershipMachine {
         return queue.checkInvariants() && userQueue.checkInvariants()
     }
 
-    /// Asserts what holds for each member and each queued message.
+    /// Asserts the invariants of each member and each queued message.
     func checkTables() -> Bool {
         var present = 0
         var seen = [Bool](repeating: false, count: slots.count)
@@ -55,7 +54,7 @@ extension MembershipMachine {
             seen[slot] = true
             assert(slotOfName[member.name] == slot, "\(member.name) is found under another slot")
             if member.isPresent { present += 1 }
-            // A suspicion of a node in another state would end in a wrong death; a suspect without one would stay one.
+            // A stale suspicion would cause a false death, and a suspect without a suspicion would never time out.
             let isSuspect = member.state == .suspect
             assert((member.suspicion != nil) == isSuspect, "\(member.name) has no suspicion, or a stale one")
             if let suspicion = member.suspicion {

@@ -1,4 +1,4 @@
-/// Failure detection: probing one node after the other (SWIM section 3.1).
+/// Failure detection by round-robin probing (SWIM section 3.1).
 extension MembershipMachine {
     /// The probe of one node.
     struct Probe: Sendable, Hashable {
@@ -6,9 +6,9 @@ extension MembershipMachine {
         var name: String
         var sequence: UInt32
         var sent: GossipTime
-        /// When the helpers get indirect pings.
+        /// The time at which indirect pings are sent.
         var indirect: GossipTime
-        /// When the probe has failed.
+        /// The deadline after which the probe has failed.
         var end: GossipTime
         var isIndirect = false
         /// The node is pinged on a stream, too.
@@ -19,7 +19,7 @@ extension MembershipMachine {
         var comparison: Comparison?
     }
 
-    /// A ping that this node sent for another one.
+    /// A ping sent on behalf of another node.
     struct Relay: Sendable, Hashable {
         var sequence: UInt32
         var requester: GossipEndpoint
@@ -79,7 +79,7 @@ extension MembershipMachine {
         // At most one round. Dead and left nodes are skipped, and forgotten when a round starts.
         for _ in 0...order.count {
             if probeIndex >= order.count {
-                forgetTheDead(now: now)
+                removeExpiredMembers(now: now)
                 order.shuffle(using: &random)
                 probeIndex = 0
                 assert(checkTables())
@@ -91,9 +91,9 @@ extension MembershipMachine {
         return nil
     }
 
-    /// A ping whose acknowledgement comes to this node.
+    /// Creates a ping with this node as its source.
     ///
-    /// - Parameter sequence: the number of another ping of the same probe; otherwise a new one.
+    /// - Parameter sequence: The sequence number to reuse, or nil to allocate a new one.
     mutating func ownPing(to node: String, sequence: UInt32? = nil) -> Ping {
         var ping = Ping(sequence: sequence ?? nextSequence(), node: node)
         ping.sourceAddress = own.address
@@ -126,9 +126,9 @@ extension MembershipMachine {
         probe = current
     }
 
-    /// Requests some nodes to ping a member.
+    /// Asks several helpers to ping a member.
     ///
-    /// - Returns: how many of them send a nack if it does not answer.
+    /// - Returns: The number of helpers that will send a nack if the member does not respond.
     mutating func requestPings(
         of target: Member,
         by count: Int,
@@ -147,7 +147,7 @@ extension MembershipMachine {
         return expectedNacks
     }
 
-    /// Requests a helper to ping a node.
+    /// Asks one helper to ping a node.
     mutating func requestPing(
         of node: String,
         _ endpoint: GossipEndpoint,
@@ -179,7 +179,7 @@ extension MembershipMachine {
         }
         counters.failedProbes += 1
         let (evidence, isHealthy) = (current.evidence, awareness.score == 0)
-        // Missing nacks of the helpers say more about this node's network than about the target's.
+        // Missing nacks point to a problem with this node's network, not the target's.
         awareness.apply(evidence.expectedNacks > 0 ? evidence.expectedNacks - evidence.nacks : 1)
         receive(Suspect(node: target.name, incarnation: target.incarnation, from: name), now: now)
         if isHealthy, isLikelyGone(current) { startInquiry(of: current, now: now, using: &random) }
@@ -193,7 +193,7 @@ extension MembershipMachine {
         assert(checkInvariants())
     }
 
-    // MARK: Pings of other nodes, acknowledgements
+    // MARK: Incoming pings and acknowledgements
 
     mutating func acknowledge(_ ping: Ping, from source: GossipEndpoint, now: GossipTime) {
         guard ping.node.isEmpty || ping.node == name else {
@@ -210,7 +210,7 @@ extension MembershipMachine {
         address.isEmpty || port == 0 ? source : GossipEndpoint(address: address, port: port)
     }
 
-    /// How long this node waits for the answer to a ping for another one. Its nack has to arrive before the other's probe ends.
+    /// The timeout for a relayed ping. The nack must arrive before the requester's probe ends.
     var relayTimeout: Duration {
         min(configuration.probeTimeout, (configuration.probeInterval - configuration.probeTimeout) * 3 / 5)
     }

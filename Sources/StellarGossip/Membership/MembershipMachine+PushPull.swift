@@ -1,5 +1,4 @@
-/// Push/pull: exchanging the whole state with one other node. Gossip is fast; push/pull repairs what gossip missed, and
-/// is how a node joins.
+/// Push/pull: a full state exchange with one other node, used to join a cluster and to repair missed updates.
 extension MembershipMachine {
     mutating func startPushPull(using random: inout some RandomNumberGenerator) {
         let partner = pushPullPartner.flatMap { slotOfName[$0] }.flatMap { self[$0].state == .alive ? [$0] : nil }
@@ -8,11 +7,12 @@ extension MembershipMachine {
         for slot in peers { effects.append(.pushPull(with: self[slot].endpoint)) }
     }
 
-    /// Early push/pulls of a node that has just found others: one within a probe interval, and one within two more.
+    /// The number of extra push/pulls after a node first finds peers: one within a probe interval, and one within two
+    /// more.
     ///
-    /// If many nodes join at one moment, each one receives the nodes that joined before it, and so much gossip about
-    /// the others that it can miss a few: those would come with the next push/pull only, up to a minute later. The
-    /// first early push/pull finds them if all nodes joined at once, the second if they joined within seconds.
+    /// When many nodes join together, each can miss a few announcements, which the regular push/pull would repair only
+    /// up to a minute later. The first extra exchange covers simultaneous joins, and the second covers joins a few
+    /// seconds apart.
     static let earlyPushPulls = 2
 
     mutating func schedulePushPullsSoon(now: GossipTime, using random: inout some RandomNumberGenerator) {
@@ -31,7 +31,7 @@ extension MembershipMachine {
         return .nanoseconds(Int64.random(in: (longest / 2)...max(longest, 0), using: &random))
     }
 
-    /// The whole state of this node, for a push/pull. Both sides take it before they merge the other's.
+    /// Returns the state to send in a push/pull. Call this before merging the peer's state.
     package func localState(isJoin: Bool) -> PushPull {
         let nodes = order.compactMap { slots[$0] }.map { member in
             PushPullNode(
@@ -57,16 +57,16 @@ extension MembershipMachine {
         package var description: String {
             switch self {
             case .versions(let node, let speaks, let understood):
-                "\(node) speaks version \(speaks) of the protocol; all nodes understand only "
+                "\(node) uses protocol version \(speaks); the cluster supports only "
                     + "\(understood.lowerBound) to \(understood.upperBound)"
-            case .noCommonVersion: "the nodes have no common version of the protocol"
+            case .noCommonVersion: "the nodes have no protocol version in common"
             }
         }
     }
 
-    /// Merges a peer's state. A dead node counts as suspected, so that it can refute first.
+    /// Merges a peer's state. Nodes that the peer reports as dead are only suspected, so that they can refute it.
     ///
-    /// - Throws: ``MergeError``; then nothing was merged.
+    /// - Throws: ``MergeError`` if the protocol versions are incompatible. Nothing is merged in that case.
     package mutating func merge(
         _ remote: PushPull,
         now: GossipTime,
@@ -95,7 +95,7 @@ extension MembershipMachine {
         }
     }
 
-    /// Every live node, of both states, must understand the version that each of them speaks.
+    /// Checks that every live node in both states supports the protocol version that each of the others uses.
     private func checkVersions(_ remote: [PushPullNode]) throws(MergeError) {
         var all: [(String, ProtocolVersions)] = remote.compactMap { node in
             guard node.state == .alive, let versions = node.versions else { return nil }

@@ -1,15 +1,14 @@
-/// Resuming after a sleep: the process was stopped, or its computer suspended.
+/// Recovery after the process was paused or the host was suspended.
 ///
-/// A node that slept received nothing, so the silence of the other nodes in that time means nothing. It restarts all
-/// timers, and compares its state with another node at once, because it lost the messages of that time, refutations
-/// included. memberlist does not notice a sleep: it suspects the node it probed last, and declares suspected nodes
-/// dead.
+/// A suspended node receives nothing, so missing responses say nothing about its peers. On resume it restarts all
+/// timers and runs a push/pull to catch up on missed messages, including refutations. memberlist has no such handling:
+/// it suspects the node it last probed and declares suspected nodes dead.
 extension MembershipMachine {
-    /// How late an event may come. A busy computer is late, too, but then the messages of that time are still in the
-    /// socket's buffer and are read before any node is suspected.
+    /// The maximum timer delay that is not treated as a suspend. After a shorter delay, messages are still in the
+    /// socket buffer and are read before any node is suspected.
     private var allowedLateness: Duration { configuration.probeInterval }
 
-    /// Restarts all timers if this node slept. Runs before each event is handled.
+    /// Restarts all timers if this node was suspended. Runs before each event is handled.
     mutating func noticeSleep(now: GossipTime, using random: inout some RandomNumberGenerator) {
         let lateness = now - firmDeadline
         guard lateness > allowedLateness else { return }

@@ -1,29 +1,33 @@
-/// The membership of the cluster, as this node knows it: SWIM (Das, Gupta, Motivala: "SWIM: scalable weakly-consistent
-/// infection-style process group membership protocol", 2002) with Lifeguard (Dadgar, Phillips, Currey: "Lifeguard:
-/// local health awareness for more accurate failure detection", 2017), in memberlist's protocol.
+/// A state machine that tracks cluster membership and detects failures, compatible with memberlist's protocol.
+///
+/// It implements SWIM (Das, Gupta, Motivala: "SWIM: scalable weakly-consistent infection-style process group membership
+/// protocol", 2002) with the Lifeguard extensions (Dadgar, Phillips, Currey: "Lifeguard: local health awareness for
+/// more accurate failure detection", 2017).
 ///
 /// ## Design
-/// A value. Messages, the time and randomness come in; effects go out, in order, through ``takeEffects()``. It has no
-/// clock: ``deadline`` is the time of the next ``advance(now:using:)``. A late call is harmless; a very late one means
-/// that this node slept, and the silence of others in that time means nothing. The machine trusts no message: it counts
-/// (``counters``) and drops invalid ones, and everything that grows has a limit.
+/// The machine is a value type and performs no I/O. The caller supplies messages, the current time and randomness, and
+/// runs the effects from ``takeEffects()`` in order. Call ``advance(now:using:)`` at ``deadline``. A late call is
+/// harmless, and a very late call is treated as a resume from suspend.
 ///
-/// The rules are in the extensions: `+Candidates` (new nodes), `+Probing` and `+Inquiry` (failure detection), `+Claims` (alive, suspect and dead
-/// messages), `+Gossip` (spreading news), `+PushPull` (exchanging whole states), `+Contests` (two nodes of one name), `+Sleep`
-/// (resuming). What must always hold is in `+Invariants`.
+/// All input is untrusted. Invalid messages are dropped and recorded in ``counters``, and every collection has a size
+/// limit.
+///
+/// The protocol is implemented in extensions: `+Candidates` (new nodes), `+Probing` and `+Inquiry` (failure detection),
+/// `+Claims` (alive, suspect and dead messages), `+Gossip` (dissemination), `+PushPull` (state exchange), `+Contests`
+/// (name conflicts), `+Sleep` (suspend and resume) and `+Invariants`.
 package struct MembershipMachine: Sendable {
-    /// Members. Clusters have hundreds. Forged messages must not fill memory, and a list of all members must fit a message.
+    /// The maximum number of members. It bounds memory use under attack and keeps the member list within one message.
     package static let maximumMembers = 8192
-    /// Pings for other nodes at a time. Each costs one packet, and a place until its time-out.
+    /// The maximum number of concurrent pings relayed for other nodes.
     static let maximumRelays = 1024
-    /// Members at one address and port. A node that was renamed has two names until the old one is dead.
-    static let maximumNamesOfOneEndpoint = 2
-    /// Members at one address: as many as anyone has behind one NAT. Each that a stranger invents, and answers for, delays the
-    /// detection of real failures.
-    static let maximumMembersOfOneHost = 64
-    /// The same for this machine itself, where tests run hundreds of nodes.
-    static let maximumMembersOfLoopback = 512
-    /// Names at a time that two addresses claim and that are being pinged. Each costs two packets.
+    /// The maximum number of members at one address and port. A renamed node has two names until the old one is dead.
+    static let maximumNamesPerEndpoint = 2
+    /// The maximum number of members at one IP address, which allows for NAT. Each fake member that an attacker
+    /// responds for would delay the detection of real failures.
+    static let maximumMembersPerHost = 64
+    /// The maximum number of members on the loopback address, where tests run hundreds of nodes.
+    static let maximumLoopbackMembers = 512
+    /// The maximum number of name conflicts checked concurrently. Each costs two packets.
     static let maximumContests = 256
 
     package let name: String
@@ -32,8 +36,8 @@ package struct MembershipMachine: Sendable {
     let codecOverhead: Int
 
     package internal(set) var counters = GossipCounters()
-    /// The application's check of a new node, address or metadata (memberlist's `AliveDelegate`). A refused claim changes
-    /// nothing and is not passed on. nil accepts all.
+    /// An optional filter for new nodes, addresses and metadata (memberlist's `AliveDelegate`). A rejected alive
+    /// message is neither applied nor forwarded. If nil, all messages are accepted.
     package var accepts: (@Sendable (Alive) -> Bool)?
 
     /// The members by slot. A member keeps its slot until it is forgotten; nil is a free slot.
@@ -43,14 +47,14 @@ package struct MembershipMachine: Sendable {
     /// The slots in the order of probing, shuffled at the end of each round (SWIM section 4.3).
     var order: [Int] = []
     var probeIndex = 0
-    /// The member that is this node.
+    /// The local node's slot.
     var ownSlot = 0
     /// How many members are alive or suspected, including this node.
     package internal(set) var presentCount = 0
 
     var awareness: Awareness
     var queue: BroadcastQueue
-    /// The application's broadcasts. They use the room that news leaves in a datagram.
+    /// User broadcasts, which fill the datagram space left by membership updates.
     var userQueue: BroadcastQueue
     var sequence: UInt32 = 0
     var probe: Probe?
@@ -62,11 +66,11 @@ package struct MembershipMachine: Sendable {
     var relayOrder: [UInt32] = []
     /// Members whose name another address claims, by slot; both addresses are being pinged.
     var contested: [Int: Contest] = [:]
-    /// Nodes that others name and that have not answered yet, by name.
+    /// Announced nodes that have not responded yet, by name.
     var candidates: [String: Candidate] = [:]
-    /// By the number of their pings.
+    /// Candidate names by ping sequence number.
     var candidateNames: [UInt32: String] = [:]
-    /// The numbers, in the order of their next attempts.
+    /// Candidate sequence numbers, ordered by the time of the next attempt.
     var candidateOrder: [UInt32] = []
 
     var nextProbe: GossipTime
@@ -80,17 +84,19 @@ package struct MembershipMachine: Sendable {
     var pushPullPartner: String?
     /// When this node last compared its member list for another node.
     var lastComparison: GossipTime?
-    /// Never after the earliest end of a suspicion; it may be before it.
+    /// A lower bound on the earliest suspicion deadline.
     var nextSuspicion: GossipTime?
 
     package internal(set) var isLeaving = false
     var effects: [GossipEffect] = []
 
+    /// Creates a machine whose only member is the local node.
+    ///
     /// - Parameters:
-    ///   - endpoint: where others reach this node.
-    ///   - codecOverhead: ``PacketCodec/overhead``.
-    ///   - incarnation: of the first alive message. If peers know a higher one from before a restart, this node raises
-    ///     it.
+    ///   - endpoint: The advertised endpoint.
+    ///   - codecOverhead: The value of ``PacketCodec/overhead``, in bytes.
+    ///   - incarnation: The initial incarnation. The node raises it if peers remember a higher one from before a
+    ///     restart.
     package init(
         name: String,
         endpoint: GossipEndpoint,
@@ -108,7 +114,7 @@ package struct MembershipMachine: Sendable {
         awareness = Awareness(maximum: configuration.awarenessMaximum)
         queue = BroadcastQueue(limit: configuration.queueBytes)
         userQueue = BroadcastQueue(limit: configuration.userQueueBytes)
-        // The first of each comes at a random moment, so that nodes that start together do not send together.
+        // Stagger the timers, so that nodes that start together do not send together.
         func stagger(_ interval: Duration) -> GossipTime {
             now + .nanoseconds(Int64.random(in: 0...max(interval.nanoseconds, 0), using: &random))
         }
@@ -132,7 +138,7 @@ package struct MembershipMachine: Sendable {
         announce(member)
     }
 
-    /// This node.
+    /// The local node.
     package var own: Member { self[ownSlot] }
 
     /// All known nodes, including this one, sorted by name.
@@ -145,10 +151,10 @@ package struct MembershipMachine: Sendable {
         order.contains { self[$0].isPresent && self[$0].endpoint.isSame(as: endpoint) }
     }
 
-    /// The health of this node: 0 is healthy, and it stays below ``GossipConfiguration/awarenessMaximum``.
+    /// The local health score, from 0 (healthy) to one less than ``GossipConfiguration/awarenessMaximum``.
     package var awarenessScore: Int { awareness.score }
 
-    /// News that was dropped because the queue was full.
+    /// The number of membership updates dropped because the queue was full.
     package var droppedNews: Int { queue.dropped }
 
     /// Removes and returns the effects, in order.
@@ -157,8 +163,8 @@ package struct MembershipMachine: Sendable {
         return effects
     }
 
-    /// When to call ``advance(now:using:)``. Without news to spread, or other nodes to send it to, the gossip interval
-    /// does not count: most nodes are idle most of the time and should sleep then.
+    /// The time of the next call to ``advance(now:using:)``. The gossip timer is ignored while there is nothing to send
+    /// or no peer to send it to, so that idle nodes wake less often.
     package var deadline: GossipTime {
         hasNoNews || isAlone ? firmDeadline : min(firmDeadline, nextGossip)
     }
@@ -232,7 +238,7 @@ package struct MembershipMachine: Sendable {
         }
     }
 
-    // MARK: For the extensions
+    // MARK: Helpers
 
     subscript(slot: Int) -> Member {
         get {
@@ -250,7 +256,7 @@ package struct MembershipMachine: Sendable {
         return sequence
     }
 
-    /// Up to `count` slots that satisfy a condition, all equally likely.
+    /// Picks up to `count` matching slots uniformly at random.
     func pick(
         _ count: Int,
         using random: inout some RandomNumberGenerator,
@@ -274,7 +280,7 @@ package struct MembershipMachine: Sendable {
 }
 
 extension Member {
-    /// A placeholder for a free slot that a bug uses, so that a release build goes on.
+    /// A placeholder returned if a bug accesses a free slot, so that release builds do not crash.
     static let nobody = Member(
         name: "",
         address: .none,

@@ -1,6 +1,6 @@
 /// The smoothed round-trip time of pings that were acknowledged directly and in time (RFC 6298 section 2).
 ///
-/// It is small, in microseconds, because every node has one for every member.
+/// Values are stored compactly, in microseconds, because every node keeps one estimate per member.
 package struct RoundTrip: Sendable, Hashable {
     private var mean: Float
     private var deviation: Float
@@ -8,9 +8,9 @@ package struct RoundTrip: Sendable, Hashable {
     /// The last ping gave no sample: the path may be slower now (Karn's rule, RFC 6298 section 3).
     package internal(set) var isStale = false
 
-    /// The mean: it moves by an eighth of the difference to each new sample.
+    /// The smoothed round-trip time (SRTT), with a gain of 1/8.
     package var smoothed: Duration { .microseconds(Int64(mean)) }
-    /// The mean deviation: it moves by a quarter.
+    /// The round-trip time variation (RTTVAR), with a gain of 1/4.
     package var variation: Duration { .microseconds(Int64(deviation)) }
 
     init(_ first: Duration) {
@@ -26,8 +26,8 @@ package struct RoundTrip: Sendable, Hashable {
         isStale = false
     }
 
-    /// How long to wait for an acknowledgement before helpers are asked. Never less than half of the configured limit: on a fast
-    /// network, most of a late answer is a busy machine.
+    /// Returns the time to wait for an acknowledgement before sending indirect pings. It is at least half of `limit`,
+    /// because on a fast network most delays come from a busy host.
     func timeout(limit: Duration) -> Duration {
         isStale ? limit : min(max(smoothed * 2 + variation * 4, limit / 2), limit)
     }

@@ -1,5 +1,5 @@
-/// The time that a suspected node has to refute (Lifeguard section IV.B): long while one node alone suspects it,
-/// shorter with each other node that does.
+/// The timer within which a suspected node must refute. Each independent confirmation shortens it (Lifeguard section
+/// IV.B).
 struct Suspicion: Sendable, Hashable {
     let incarnation: UInt32
     private(set) var start: GossipTime
@@ -42,12 +42,13 @@ struct Suspicion: Sendable, Hashable {
             )
     }
 
-    /// Starts the time again.
+    /// Restarts the timer.
     mutating func restart(now: GossipTime) {
         start = now
     }
 
-    /// - Returns: whether the confirmation counts, and must be spread: a repeated one, or one too many, does not.
+    /// - Returns: Whether the confirmation is new and should be gossiped. Duplicate and surplus confirmations are
+    ///   ignored.
     mutating func confirm(by node: String) -> Bool {
         guard confirmations < expected, !accusers.contains(node) else { return false }
         accusers.append(node)

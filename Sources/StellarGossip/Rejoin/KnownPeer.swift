@@ -1,9 +1,9 @@
-/// A node that was seen once. It is saved, so that a restarted process finds the node again.
+/// A previously seen node, saved so that this node can reconnect to it after a restart.
 package struct KnownPeer: Sendable, Hashable {
     package var name: String
-    /// Where it was seen last.
+    /// The peer's last known endpoint.
     package var endpoint: GossipEndpoint
-    /// It left the cluster, so this node does not look for it.
+    /// Whether the peer left the cluster, in which case this node does not reconnect to it.
     package var hasLeft: Bool
     /// When it was last seen alive, in seconds since 1970.
     package var lastSeen: Int64
@@ -18,11 +18,10 @@ package struct KnownPeer: Sendable, Hashable {
     }
 }
 
-/// Where a node keeps the peers that it knows. With it a restarted node finds the cluster again, even if its declared
-/// peers no longer exist.
+/// Persistent storage for known peers, which lets a restarted node rejoin even if its configured peers are gone.
 package protocol KnownPeerStorage: Sendable {
     /// The peers that were saved last; empty if none were.
     func load() async throws -> [KnownPeer]
-    /// Replaces all saved peers; if it fails, the old ones stay.
+    /// Replaces all saved peers. On failure, the previous list must remain intact.
     func save(_ peers: [KnownPeer]) async throws
 }

@@ -1,13 +1,13 @@
 import Glibc
 import StellarSystem
 
-/// Known peers in a file, one a line: `endpoint state seconds name metadata`. Name and metadata are percent-encoded.
+/// Stores known peers in a text file, one per line: `endpoint state seconds name metadata`.
 ///
-/// A save replaces the whole file and syncs it to disk: after a crash there is the old or the new one.
+/// The name and metadata are percent-encoded. Saving replaces the file atomically and syncs it to disk.
 package struct KnownPeersFile: KnownPeerStorage {
-    /// The first line.
+    /// The header line, which identifies the format.
     private static let head = "stellar-peers 1"
-    /// The largest file: four thousand peers with the longest names and metadata, percent-encoded, take less.
+    /// The maximum file size, enough for 4,000 peers with the longest names and metadata.
     private static let maximumBytes = 16 << 20
 
     package let path: String
@@ -16,7 +16,9 @@ package struct KnownPeersFile: KnownPeerStorage {
         self.path = path
     }
 
-    /// - Throws: ``KnownPeerStorageError``. An invalid line is skipped: it costs one peer.
+    /// Loads the saved peers, skipping invalid lines.
+    ///
+    /// - Throws: ``KnownPeerStorageError`` if the file cannot be read or has an unknown format.
     package func load() async throws -> [KnownPeer] {
         guard let bytes = try read() else { return [] }
         let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n")
@@ -74,7 +76,7 @@ package struct KnownPeersFile: KnownPeerStorage {
             bytes.append(contentsOf: chunk.prefix(count))
             guard bytes.count <= Self.maximumBytes else {
                 throw KnownPeerStorageError(
-                    "\(path) is longer than any peer file; delete it and restart to create a new one"
+                    "\(path) is too large to be a peer file; delete it and restart to create a new one"
                 )
             }
         }

@@ -1,5 +1,6 @@
-/// The address of a peer, as a person writes it: `HOST`, `HOST:PORT`, an IPv6 address, or `[IPv6]:PORT`. A name is
-/// resolved again for each attempt, because the peer may have moved.
+/// A peer address in the form `HOST`, `HOST:PORT`, `IPv6` or `[IPv6]:PORT`.
+///
+/// Host names are resolved again for each connection attempt, because the peer may have moved.
 package struct PeerAddress: Sendable, Hashable, CustomStringConvertible {
     /// memberlist's port, for datagrams and streams.
     package static let defaultPort: UInt16 = 7946

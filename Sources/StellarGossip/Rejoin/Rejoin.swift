@@ -1,19 +1,19 @@
-/// Looks for lost peers: the declared ones, and every node that was once a member, without an end.
+/// A state machine that schedules reconnection attempts to configured peers and former members.
 ///
-/// memberlist forgets a dead node after half a minute, and with it the other half of a cluster that was split for
-/// longer. This machine heals every split, however long, and lets a node find its cluster again after both were down.
+/// memberlist forgets a dead node after 30 seconds, so a longer network partition never heals by itself. This machine
+/// retries indefinitely. It heals partitions of any length and lets nodes find each other after a full cluster restart.
 ///
 /// ## Design
-/// A value. The time, randomness, results of attempts and changes of members come in; ``takeAttempts(now:)`` returns
-/// the attempts to start, and ``deadline`` is the time of the next call. It resolves no names and opens no connections.
+/// The machine is a value type and performs no I/O. The caller supplies the time, randomness, attempt results and
+/// membership changes. Call ``takeAttempts(now:)`` at ``deadline`` to get the attempts to start.
 package struct Rejoin: Sendable {
-    /// An attempt to reach a peer. Its result goes to `ended`.
+    /// An attempt to reach a peer. Report its result by calling `ended`.
     package struct Attempt: Sendable, Hashable {
         package var target: Target.Key
         package var address: PeerAddress
     }
 
-    /// A peer to look for.
+    /// The reconnection state of one peer.
     package struct Target: Sendable, Hashable {
         package enum Key: Sendable, Hashable {
             case declared(PeerAddress)
@@ -23,9 +23,9 @@ package struct Rejoin: Sendable {
 
         package let key: Key
         package var address: PeerAddress
-        /// What the address resolved to at the last attempt.
+        /// The endpoints that the address resolved to in the last attempt.
         package var endpoints: [GossipEndpoint] = []
-        /// A live node is at the address, or it is this node's own.
+        /// Whether the address belongs to a live member or to this node.
         package var isReached = false
         package var isRunning = false
         /// Failed attempts since it was last reached, or since the search started.
@@ -62,16 +62,16 @@ package struct Rejoin: Sendable {
     let configuration: RejoinConfiguration
     private let ownName: String
     package private(set) var targets: [Target.Key: Target] = [:]
-    /// In the order in which they were declared or became known. Attempts that are due at one time follow it.
+    /// The targets in insertion order, which breaks ties between attempts that are due together.
     package private(set) var order: [Target.Key] = []
     package private(set) var known: [String: Known] = [:]
     private var running = 0
-    /// No attempt starts before it: see ``RejoinConfiguration/spacing``.
+    /// The earliest start of the next attempt. See ``RejoinConfiguration/spacing``.
     private var pause: GossipTime
     private let declared: [Target.Key]
     /// When to call ``takeAttempts(now:)``; nil while it has nothing to return.
     package private(set) var deadline: GossipTime?
-    /// Counts the changes of the peers to save.
+    /// Incremented whenever the peer list needs to be saved.
     private(set) var version = 0
 
     package init(name: String, declared: [PeerAddress], configuration: RejoinConfiguration, now: GossipTime) {
@@ -136,7 +136,7 @@ package struct Rejoin: Sendable {
         return due
     }
 
-    /// Takes the result of an attempt. It is ignored if the target was forgotten meanwhile.
+    /// Records the result of an attempt. The result is ignored if the target has since been forgotten.
     package mutating func ended(
         _ attempt: Attempt,
         _ outcome: Outcome,
@@ -164,8 +164,7 @@ package struct Rejoin: Sendable {
             target.lastError = reason
         }
         if case .known(let name) = attempt.target {
-            // Only the membership knows when the node is back. Until then the search continues, even if a peer
-            // responded.
+            // Keep retrying until the node is a live member again, even if some peer responded at its address.
             target.isReached = isPresent(name)
             target.failures += 1
             // It may have left while the attempt ran.
@@ -175,13 +174,12 @@ package struct Rejoin: Sendable {
             target.failures += 1
             target.next = now + delay(target.failures, using: &random)
         } else {
-            // Next time another node may be there, behind a name or a translated address. So check it again, at the
-            // slowest pace.
+            // A DNS name or NAT address may later lead to a different node, so keep checking at the slowest rate.
             target.failures = 0
             target.next = now + configuration.longestDelay
         }
         targets[attempt.target] = target
-        // Also because a place for an attempt is free now.
+        // The finished attempt may also allow a waiting one to start.
         findDeadline()
         assert(checkInvariants())
     }
@@ -202,7 +200,7 @@ package struct Rejoin: Sendable {
 
     // MARK: Members
 
-    /// A node joined, or its address or metadata changed.
+    /// Records that a node joined, or that its address or metadata changed.
     package mutating func saw(_ member: Member) {
         guard member.name != ownName else { return }
         defer { assert(checkInvariants()) }
@@ -240,7 +238,7 @@ package struct Rejoin: Sendable {
         }
     }
 
-    /// A node died or left.
+    /// Records that a node died or left.
     package mutating func lost(_ member: Member, now: GossipTime, using random: inout some RandomNumberGenerator) {
         guard var node = known[member.name] else { return }
         node.state = member.state
@@ -268,7 +266,7 @@ package struct Rejoin: Sendable {
         assert(checkInvariants())
     }
 
-    /// Takes the saved peers, and looks at once for those that had not left.
+    /// Loads the saved peers and schedules an immediate attempt for each one that had not left.
     package mutating func load(_ peers: [KnownPeer], unixSeconds: Int64, now: GossipTime) {
         for peer in peers.prefix(configuration.maximumKnown) where peer.name != ownName && known[peer.name] == nil {
             // Clamped before the subtraction, which a damaged file could make overflow.
@@ -287,7 +285,7 @@ package struct Rejoin: Sendable {
         assert(checkInvariants())
     }
 
-    /// A hundred years, in seconds: the longest age that is believed, in case the clock was never set.
+    /// The maximum age of a saved peer in seconds (100 years), in case the clock was never set.
     private static let oldest: Int64 = 100 * 365 * 86_400
 
     /// The peers to save, sorted by name.
@@ -304,7 +302,7 @@ package struct Rejoin: Sendable {
         }
     }
 
-    /// Forgets a known node. A declared address stays declared.
+    /// Forgets a known node. Configured peer addresses are kept.
     ///
     /// - Returns: whether the node was known.
     @discardableResult
@@ -317,7 +315,7 @@ package struct Rejoin: Sendable {
     }
 
     /// Forgets nodes that left longer ago than ``RejoinConfiguration/leftRetention``.
-    mutating func forgetTheLeft(now: GossipTime) {
+    mutating func removeExpiredLeftNodes(now: GossipTime) {
         for (name, node) in known where node.state == .left && now - node.since > configuration.leftRetention {
             forget(name)
         }
@@ -328,8 +326,7 @@ package struct Rejoin: Sendable {
     /// - Returns: false if there is no room because all known nodes are alive.
     private mutating func makeRoom() -> Bool {
         guard known.count >= configuration.maximumKnown else { return true }
-        // Nodes that left first, then the ones not seen for the longest time, then by name, so that the choice is
-        // determined.
+        // Evict nodes that left first, then the least recently seen. Names break ties deterministically.
         let oldest = known.filter { !isPresent($0.key) }.min { one, other in
             let (first, second) = (one.value, other.value)
             if (first.state == .left) != (second.state == .left) { return first.state == .left }
@@ -343,14 +340,14 @@ package struct Rejoin: Sendable {
 
     // MARK: Invariants
 
-    /// Asserts what must hold after every event, in debug builds only. It looks at all targets, as most events do.
+    /// Asserts the machine's invariants by scanning all targets.
     ///
-    /// - Returns: true, so that a release build can leave it out: `assert(checkInvariants())`.
+    /// - Returns: Always `true`, so that the call can be wrapped in `assert` and omitted from release builds.
     private func checkInvariants() -> Bool {
         // Each known node is searched exactly when it is not alive, so it needs exactly one target.
         assert(order.count == targets.count, "a target has no place in the order")
         assert(targets.count == known.count + Set(declared).count, "a known node has no target, or a forgotten one has")
-        // Peers that were named by strangers must not fill memory and disk.
+        // Peers announced by untrusted hosts must not exhaust memory or disk space.
         assert(known.count <= max(configuration.maximumKnown, 0), "too many known nodes")
         var (runningTargets, earliest) = (0, GossipTime?.none)
         for (key, target) in targets {
@@ -362,10 +359,10 @@ package struct Rejoin: Sendable {
             // Attempts to reach an alive or a left node would never end.
             let mayHaveNext = !isPresent(name) && known[name]?.state != .left
             assert(target.next == nil || mayHaveNext, "an attempt for \(name) is planned, which is alive or left")
-            // A dead node without a next attempt would stay lost, and the split would not heal.
+            // Without a scheduled attempt, a dead node would stay lost and a partition would never heal.
             assert(target.next != nil || target.isRunning || !mayHaveNext, "no attempt for \(name) is planned")
         }
-        // A leaked place for an attempt would block all attempts in the end.
+        // A leak in the running count would eventually block all attempts.
         assert(running == runningTargets && running <= configuration.maximumAttempts, "attempts are miscounted")
         // A missed deadline would stop the search silently.
         let expected = running < configuration.maximumAttempts ? earliest.map { max(pause, $0) } : nil

@@ -1,10 +1,10 @@
 import COpenSSL
 import StellarSystem
 
-/// The keys of a cluster. The primary key encrypts; every key decrypts.
+/// The gossip encryption keys. The primary key encrypts, and any key can decrypt.
 ///
-/// To change the key without a gap, add the new one on every node, then make it the primary one on every node, then
-/// remove the old one on every node.
+/// To rotate keys without downtime, add the new key on every node, then make it primary on every node, then remove the
+/// old key from every node.
 package struct Keyring: Sendable, Hashable {
     /// The keys, the primary one first. Never empty.
     package private(set) var keys: [GossipKey]
@@ -15,29 +15,31 @@ package struct Keyring: Sendable, Hashable {
         keys = [primary]
     }
 
-    /// - Throws: ``KeyringError`` if there is no key.
+    /// Creates a keyring whose primary key is the first element of `keys`.
+    ///
+    /// - Throws: ``KeyringError/isEmpty`` if `keys` is empty.
     package init(_ keys: [GossipKey]) throws(KeyringError) {
         guard let first = keys.first else { throw .isEmpty }
         self.init(first)
         for key in keys.dropFirst() { add(key) }
     }
 
-    /// Adds a key to decrypt with. A known key changes nothing.
+    /// Adds a decryption key. Does nothing if the key is already present.
     package mutating func add(_ key: GossipKey) {
         if !keys.contains(key) { keys.append(key) }
     }
 
-    /// Makes a key the primary one.
+    /// Sets the primary key.
     ///
-    /// - Throws: `isUnknown` unless it was added before.
+    /// - Throws: ``KeyringError/isUnknown`` if the key is not in the keyring.
     package mutating func use(_ key: GossipKey) throws(KeyringError) {
         guard let index = keys.firstIndex(of: key) else { throw .isUnknown }
         keys.insert(keys.remove(at: index), at: 0)
     }
 
-    /// Removes a key. An unknown key changes nothing.
+    /// Removes a key. Does nothing if the key is not present.
     ///
-    /// - Throws: `isPrimary` for the primary one.
+    /// - Throws: ``KeyringError/isPrimary`` if it is the primary key.
     package mutating func remove(_ key: GossipKey) throws(KeyringError) {
         guard key != primary else { throw .isPrimary }
         keys.removeAll { $0 == key }
@@ -54,12 +56,12 @@ package enum KeyringError: Error, Sendable, Hashable {
 package struct GossipKey: Sendable, Hashable {
     package let bytes: [UInt8]
 
-    /// Makes a new one of 32 bytes.
+    /// Generates a random 32-byte key.
     package init(using random: inout some RandomNumberGenerator) {
         bytes = random.bytes(32)
     }
 
-    /// - Returns: nil for any other number of bytes.
+    /// Creates a key from raw bytes. Returns nil unless there are 16, 24 or 32 bytes.
     package init?(_ bytes: [UInt8]) {
         guard [16, 24, 32].contains(bytes.count) else { return nil }
         self.bytes = bytes
@@ -67,7 +69,7 @@ package struct GossipKey: Sendable, Hashable {
 }
 
 extension GossipKey {
-    /// A key for something else than gossip, which does not reveal this one (HKDF-Expand, RFC 5869 section 2.3: its first 32 bytes).
+    /// Derives a 32-byte key for another purpose without revealing this key (HKDF-Expand, RFC 5869 section 2.3).
     package func derived(for purpose: String) -> GossipKey {
         var code = [UInt8](repeating: 0, count: 32)
         let message = Array(purpose.utf8) + [1]
@@ -77,6 +79,6 @@ extension GossipKey {
 }
 
 extension GossipKey: CustomStringConvertible {
-    /// The kind of key without its bytes, because descriptions end up in logs.
+    /// The key type only. The key bytes are omitted because descriptions may be logged.
     package var description: String { "AES-\(8 * bytes.count) key" }
 }

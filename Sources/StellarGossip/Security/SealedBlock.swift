@@ -8,11 +8,11 @@ package enum SealedBlock {
     private static let paddedVersion: UInt8 = 0
     private static let blockLength = 16
 
-    /// How many bytes longer a block is than its plaintext.
+    /// The number of bytes that encryption adds to the plaintext.
     package static let overhead = 1 + AESGCM.overhead
 
-    /// Twelve bytes that must never be used twice with one key. Random ones suffice for some four thousand million
-    /// messages with one key (SP 800-38D section 8.3).
+    /// A 12-byte nonce, which must never be reused with the same key. Random nonces are safe for up to 2³² messages per
+    /// key (SP 800-38D section 8.3).
     package struct Nonce: Sendable, Hashable {
         package let bytes: [UInt8]
     }
@@ -31,7 +31,7 @@ package enum SealedBlock {
 
     /// Decrypts a block, trying every key.
     ///
-    /// - Throws: `decryption` if no key opens it.
+    /// - Throws: ``WireError/decryption`` if no key can decrypt the block.
     package static func open(
         _ block: ArraySlice<UInt8>,
         keys: [GossipKey],

@@ -1,7 +1,7 @@
 /// CRC-32 as in Ethernet and gzip (ISO 3309; polynomial 0x04C11DB7, reflected), eight bytes at a time (Kounavis, Berry:
 /// "Novel table lookup-based algorithms for high-performance CRC generation", 2008): every datagram has one.
 enum Checksum {
-    /// Eight tables of 256: what a byte does to the sum when 0 to 7 others follow it.
+    /// Eight 256-entry tables: the CRC contribution of a byte that is followed by 0 to 7 other bytes.
     private static let tables: [UInt32] = {
         var tables: [UInt32] = []
         for index in 0..<256 {

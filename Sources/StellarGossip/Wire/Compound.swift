@@ -7,7 +7,7 @@ enum Compound {
     /// The length of each part.
     static let overheadPerPart = 2
 
-    /// Bytes of a compound of these parts.
+    /// Returns the encoded size of a compound message, in bytes.
     static func length(of parts: [[UInt8]]) -> Int {
         parts.reduce(overhead) { $0 + overheadPerPart + $1.count }
     }
@@ -25,8 +25,7 @@ enum Compound {
 
     /// Decodes the bytes after the type byte.
     ///
-    /// - Returns: the complete parts, and whether the bytes ended before the last: the parts of a truncated datagram
-    ///   are used.
+    /// - Returns: The complete parts, and whether the message was truncated. Complete parts are usable either way.
     static func decode(_ body: ArraySlice<UInt8>) -> (parts: [ArraySlice<UInt8>], isTruncated: Bool) {
         guard let count = body.first.map({ Int($0) }) else { return ([], true) }
         let lengths = body.dropFirst().prefix(2 * count)

@@ -1,5 +1,4 @@
-/// The name of a message's field in two machine words. Decoding compares the names of all fields of every message, and
-/// no known name is longer than 15 bytes.
+/// A message field name of up to 15 bytes, packed into two words for fast comparison during decoding.
 package struct FieldName: Sendable, Equatable, ExpressibleByStringLiteral {
     private let high: UInt64
     /// Its lowest byte is the length.

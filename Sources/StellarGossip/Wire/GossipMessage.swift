@@ -1,4 +1,4 @@
-/// A message of a datagram.
+/// A message carried in a UDP datagram.
 package enum GossipMessage: Sendable, Hashable {
     case ping(Ping)
     case indirectPing(IndirectPing)
@@ -7,7 +7,7 @@ package enum GossipMessage: Sendable, Hashable {
     case suspect(Suspect)
     case alive(Alive)
     case dead(Dead)
-    /// The application's own message, opaque here.
+    /// An opaque application message.
     case user([UInt8])
 
     package func encoded() -> [UInt8] {

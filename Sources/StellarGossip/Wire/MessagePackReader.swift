@@ -8,7 +8,7 @@ package struct MessagePackReader: Sendable {
     /// The index of the next byte.
     package private(set) var position: Int
 
-    /// The deepest nesting. No known message has a map within a map; unknown fields of later versions may.
+    /// The maximum nesting depth. Known messages have no nested maps, but fields added by later versions may.
     private static let maximumDepth = 8
 
     package init(_ bytes: ArraySlice<UInt8>) {
@@ -45,7 +45,7 @@ package struct MessagePackReader: Sendable {
         case 0xDE: return Int(try bigEndian(2))
         case 0xDF:
             let count = try bigEndian(4)
-            // An entry has at least two bytes, so a larger count is false.
+            // Each entry takes at least two bytes, so a larger count is invalid.
             guard count <= UInt64(remaining / 2) else { throw .truncated }
             return Int(count)
         // A nil map, as Go writes one.

@@ -1,8 +1,8 @@
-/// Finds the end of a msgpack value while its bytes still arrive.
+/// Incrementally finds the end of a msgpack value as its bytes arrive.
 ///
-/// It reads each byte once, however small the pieces are: a peer that sends byte by byte must not cost more time.
+/// Each byte is scanned only once, so a peer cannot waste CPU time by sending one byte at a time.
 struct MessagePackScanner: Sendable {
-    /// The deepest nesting. No known message has a map within a map; unknown fields of later versions may.
+    /// The maximum nesting depth. Known messages have no nested maps, but fields added by later versions may.
     private static let maximumDepth = 8
 
     /// The index of the value's first byte.
@@ -17,7 +17,7 @@ struct MessagePackScanner: Sendable {
         self.position = position
     }
 
-    /// Continues as far as the bytes reach.
+    /// Resumes scanning with the bytes received so far.
     ///
     /// - Parameters:
     ///   - bytes: the bytes of the last call, and more.

@@ -61,7 +61,7 @@ package struct MessagePackWriter: Sendable {
         }
     }
 
-    /// Writes a value from 0 that is a signed integer in Go: go-msgpack 2 writes those with signed types.
+    /// Writes a non-negative value of a Go signed integer type, which go-msgpack 2 encodes as signed.
     package mutating func signed(_ value: Int) {
         switch value {
         case ...0x7F: bytes.append(UInt8(truncatingIfNeeded: value))

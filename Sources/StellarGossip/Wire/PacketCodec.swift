@@ -5,12 +5,12 @@
 ///
 ///     label( encrypted( checksummed( compressed( compound( messages )))))
 package struct PacketCodec: Sendable {
-    /// The cluster's label; empty is none. Bytes, at most ``WireLimits/label``.
+    /// The cluster label, at most ``WireLimits/label`` bytes. Empty means no label.
     package var label: [UInt8]
     package var keyring: Keyring?
-    /// With a key: whether unencrypted datagrams are dropped. Off only while a running cluster is being encrypted.
+    /// Whether unencrypted datagrams are dropped when a keyring is set. Disable only while migrating to encryption.
     package var verifiesIncoming = true
-    /// With a key: whether sent datagrams are encrypted.
+    /// Whether outgoing datagrams are encrypted when a keyring is set.
     package var encryptsOutgoing = true
     package var compresses = true
 
@@ -24,7 +24,7 @@ package struct PacketCodec: Sendable {
         labelOverhead + (encrypts ? SealedBlock.overhead : 0)
     }
 
-    /// Bytes of a checksum: its type and the sum.
+    /// The size of the checksum header in bytes: a type byte and the CRC-32.
     static let checksumOverhead = 5
 
     private var labelOverhead: Int { label.isEmpty ? 0 : 2 + label.count }
@@ -34,7 +34,7 @@ package struct PacketCodec: Sendable {
     ///
     /// - Parameters:
     ///   - hasChecksum: whether the receiver understands checksums.
-    ///   - nonce: random, for the encryption; never used twice with one key.
+    ///   - nonce: A random encryption nonce. Never reuse it with the same key.
     package func encode(
         _ messages: [[UInt8]],
         hasChecksum: Bool,
@@ -69,7 +69,7 @@ package struct PacketCodec: Sendable {
     /// The content of a datagram.
     package struct Decoded: Sendable, Hashable {
         package var messages: [GossipMessage] = []
-        /// Why parts could not be decoded: a bad message does not affect the others.
+        /// Errors for the parts that could not be decoded. An invalid part does not affect the others.
         package var errors: [WireError] = []
     }
 

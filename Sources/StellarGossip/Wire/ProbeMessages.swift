@@ -7,7 +7,7 @@ package struct Ping: Sendable, Hashable {
     package var sequence: UInt32
     /// The name of the target: a node that took over the address of another must not answer in its place.
     package var node: String
-    /// Where the acknowledgement goes; with ``WireAddress/none``, to the sender of the datagram.
+    /// The address to send the acknowledgement to. If ``WireAddress/none``, the datagram's source is used.
     package var sourceAddress: WireAddress = .none
     package var sourcePort: UInt16 = 0
     package var sourceNode = ""
@@ -20,7 +20,7 @@ package struct Ping: Sendable, Hashable {
     }
 }
 
-/// Requests a node to ping another one and to relay the acknowledgement.
+/// Asks a node to ping another node and relay the acknowledgement.
 package struct IndirectPing: Sendable, Hashable {
     package var sequence: UInt32
     package var target: WireAddress
@@ -44,7 +44,7 @@ package struct IndirectPing: Sendable, Hashable {
 /// The response to a ping, from the node itself or through a helper.
 package struct Acknowledgement: Sendable, Hashable {
     package var sequence: UInt32
-    /// The application's bytes; coordinates in Serf.
+    /// An opaque application payload. Serf uses it for network coordinates.
     package var payload: [UInt8] = []
     /// The ping's ``Ping/view``, if the target has the same member list.
     package var view: UInt32?
@@ -54,7 +54,7 @@ package struct Acknowledgement: Sendable, Hashable {
     }
 }
 
-/// A nack: the helper is alive, and the target did not answer it.
+/// A nack, sent by a helper whose relayed ping timed out (Lifeguard section IV.A).
 package struct NegativeAcknowledgement: Sendable, Hashable {
     package var sequence: UInt32
 

@@ -45,7 +45,7 @@ package struct ProtocolVersions: Sendable, Hashable {
     var isSound: Bool { minimum > 0 && maximum > 0 && minimum <= maximum }
 }
 
-/// A node is alive, at this address.
+/// Announces that a node is alive at an address.
 package struct Alive: Sendable, Hashable {
     package var node: String
     package var incarnation: UInt32
@@ -71,7 +71,7 @@ package struct Alive: Sendable, Hashable {
     }
 }
 
-/// A node did not answer `from`.
+/// Reports that a node failed a probe by the node `from`.
 package struct Suspect: Sendable, Hashable {
     package var node: String
     package var incarnation: UInt32
@@ -84,7 +84,7 @@ package struct Suspect: Sendable, Hashable {
     }
 }
 
-/// A node is dead; if it is the sender itself (`from` is `node`), it left.
+/// Reports that a node is dead or, if `from` equals `node`, that it left the cluster.
 package struct Dead: Sendable, Hashable {
     package var node: String
     package var incarnation: UInt32

@@ -1,7 +1,7 @@
-/// Assembles the message of a stream from the received pieces.
+/// Incrementally assembles one message from a TCP stream.
 ///
-/// It checks announced lengths against the limits before it waits for the bytes, and scans no byte twice while more
-/// must come. So memory and time grow with the bytes that a peer really sends.
+/// Declared lengths are checked against ``WireLimits`` before any data is buffered for them, and incomplete input is
+/// not rescanned. Memory and CPU use are therefore proportional to the bytes actually received.
 package struct StreamAssembler: Sendable {
     private enum Phase {
         /// The label, which the dialer sends first.
@@ -28,10 +28,10 @@ package struct StreamAssembler: Sendable {
         phase = hasPreamble ? .preamble : .type
     }
 
-    /// Received bytes that are kept.
+    /// The number of buffered bytes.
     package var count: Int { buffer.count }
 
-    /// Takes received bytes.
+    /// Appends received bytes.
     ///
     /// - Returns: the message, once it is complete; bytes after it are ignored.
     /// - Throws: `WireError` if more bytes cannot make it valid. The caller decides whether to respond with a

@@ -4,7 +4,7 @@
 /// that is longer. With a key a message is `0a length(4) block`, and the block authenticates these five bytes and the
 /// label. There is no checksum.
 package struct StreamCodec: Sendable {
-    /// The codec of datagrams: label, keys and switches are the same.
+    /// The datagram codec, which supplies the label, keys and options.
     package var packets: PacketCodec
 
     package init(_ packets: PacketCodec) {
@@ -38,7 +38,7 @@ package struct StreamCodec: Sendable {
 
     /// The result of decoding the bytes received so far.
     package enum Progress: Sendable, Hashable {
-        /// More bytes must come.
+        /// More bytes are needed.
         case incomplete
         /// A complete message, without wrappings.
         case message(StreamMessage)
@@ -91,7 +91,7 @@ package struct StreamCodec: Sendable {
     }
 }
 
-/// A message of a stream.
+/// A message carried on a TCP stream.
 package enum StreamMessage: Sendable, Hashable {
     case ping(Ping)
     case acknowledgement(Acknowledgement)

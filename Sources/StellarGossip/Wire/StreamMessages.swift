@@ -1,4 +1,4 @@
-// The messages of streams only (memberlist, `net.go`): the push/pull, and the error.
+// Messages that are sent only over TCP (memberlist, `net.go`): push/pull and error responses.
 
 /// The state of a node as its peers see it (memberlist's `NodeStateType`).
 package enum NodeState: UInt8, Sendable, Hashable, CaseIterable {
@@ -8,7 +8,7 @@ package enum NodeState: UInt8, Sendable, Hashable, CaseIterable {
     case left = 3
 }
 
-/// The header of a push/pull: how much follows.
+/// The header of a push/pull, which gives the size of the state that follows.
 package struct PushPullHeader: Sendable, Hashable {
     package var nodes: Int
     /// Bytes of the application's state, which follows the nodes.
@@ -134,9 +134,9 @@ extension PushPullNode {
 package struct PushPull: Sendable, Hashable {
     package var nodes: [PushPullNode]
     package var isJoin: Bool
-    /// The application's state; Serf has its clocks here.
+    /// Opaque application state. Serf uses it for its clocks.
     package var userState: [UInt8] = []
-    /// Why received nodes are missing in ``nodes``: an invalid name does not affect the other nodes.
+    /// Errors for received nodes that were omitted from ``nodes``. An invalid node does not affect the others.
     package var refused: [WireError] = []
 
     package init(nodes: [PushPullNode], isJoin: Bool, userState: [UInt8] = []) {

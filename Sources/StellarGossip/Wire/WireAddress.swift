@@ -30,7 +30,7 @@ package struct WireAddress: Sendable, Hashable {
         length = UInt8(truncatingIfNeeded: bytes.count)
     }
 
-    /// 0, 4 or 16.
+    /// The length in bytes: 0, 4 or 16.
     package var count: Int { Int(length) }
 
     package var bytes: [UInt8] {
@@ -51,14 +51,14 @@ package struct WireAddress: Sendable, Hashable {
         }
     }
 
-    /// Whether it is the address of one host: not unspecified, multicast or broadcast. A node with such an address
-    /// would make every node that accepts it send floods.
-    package var isOfOneHost: Bool {
+    /// Whether this is a unicast address, as opposed to unspecified, multicast or broadcast. Accepting a member with
+    /// any other address could flood the network.
+    package var isUnicast: Bool {
         if let ipv4 { return ipv4 >> 24 != 0 && ipv4 >> 28 != 0xE && ipv4 != .max }
         return count == 16 && (high != 0 || low != 0) && high >> 56 != 0xFF
     }
 
-    /// Whether both are the same host, in any form.
+    /// Returns whether two addresses are equal, treating IPv4 and IPv4-mapped IPv6 forms as the same.
     package func isSameHost(as other: WireAddress) -> Bool {
         if self == other { return true }
         if let mine = ipv4, let theirs = other.ipv4 { return mine == theirs }
@@ -67,7 +67,7 @@ package struct WireAddress: Sendable, Hashable {
 }
 
 extension WireAddress: CustomStringConvertible {
-    /// Dotted, or as in RFC 5952 section 4.
+    /// The address in dotted-decimal notation, or in the IPv6 notation of RFC 5952 section 4.
     package var description: String {
         if let ipv4 {
             return [24, 16, 8, 0].map { String(ipv4 >> $0 & 0xFF) }.joined(separator: ".")

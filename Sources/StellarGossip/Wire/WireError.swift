@@ -1,8 +1,8 @@
-/// Why bytes from the network cannot be decoded. ``DropReason`` counts and explains these reasons.
+/// An error decoding data from the network. ``DropReason`` groups these errors for counters and logs.
 package enum WireError: Error, Sendable, Hashable {
-    /// The bytes end in the middle of something.
+    /// The data is truncated.
     case truncated
-    /// A msgpack value of another kind than the field's.
+    /// A msgpack value has the wrong type for its field.
     case wrongType
     /// A number outside the field's range.
     case outOfRange
@@ -20,8 +20,8 @@ package enum WireError: Error, Sendable, Hashable {
     case checksum
     /// The compression algorithm is not LZW, or the bytes are not valid LZW.
     case compression
-    /// The label is another one, missing, or unexpected: the sender belongs to another cluster.
+    /// The label is different, missing or unexpected, so the sender belongs to another cluster.
     case label
-    /// It is not encrypted, encrypted with an unknown key, or altered.
+    /// The message is unencrypted, encrypted with an unknown key, or was tampered with.
     case decryption
 }

@@ -1,47 +1,45 @@
 import StellarSystem
 
-/// The limits of what a peer may send. Every holder of the key, and without a key every host, can send anything; these
-/// limits bound the memory and the time that one datagram or stream costs.
+/// Limits on incoming data, which bound the memory and CPU time that one datagram or stream can consume.
+///
+/// Sizes are in bytes.
 package enum WireLimits {
-    /// Bytes of a node's name. memberlist has no limit; a DNS name has 253.
+    /// The maximum length of a node name. memberlist has no limit; a DNS name has at most 253 characters.
     package static let name = NodeName.maximumBytes
-    /// Bytes of a node's metadata (memberlist's `MetaMaxSize`).
+    /// The maximum size of a node's metadata (memberlist's `MetaMaxSize`).
     package static let metadata = 512
-    /// Bytes that an application adds to an acknowledgement; Serf's coordinates are some hundred.
+    /// The maximum application payload in an acknowledgement. Serf's coordinates take a few hundred bytes.
     package static let payload = 1024
-    /// Bytes of an error text of a peer.
+    /// The maximum length of an error message from a peer.
     package static let failureText = 1024
-    /// Bytes of a label; its length is one byte.
+    /// The maximum length of a label, which has a one-byte length prefix.
     package static let label = 255
-    /// Bytes of a datagram, which UDP bounds.
+    /// The maximum size of a UDP datagram.
     package static let datagram = 65_535
-    /// Bytes that a compressed datagram may grow to: its content must fit a datagram without compression, too.
+    /// The maximum size of a datagram after decompression.
     package static let decompressedDatagram = 65_535
-    /// Messages of one datagram: 65,535 bytes of the shortest real message are about five thousand, those of a packet
-    /// for an Ethernet about a hundred.
+    /// The maximum number of messages in a datagram. An Ethernet-sized packet holds about a hundred.
     package static let messagesPerDatagram = 1024
-    /// Depth of compounds and compressions in each other; a memberlist peer nests three.
+    /// The maximum nesting depth of compound and compressed messages. memberlist nests three deep.
     package static let nesting = 6
-    /// Bytes of an encrypted frame, and of the application's state, on a stream (memberlist's `maxPushStateBytes`).
+    /// The maximum size of an encrypted frame, or of application state, on a stream (memberlist's `maxPushStateBytes`).
     package static let streamState = 20 << 20
-    /// Bytes of an unencrypted frame: the content of the largest encrypted one, compressed as badly as LZW can (twelve
-    /// bits a byte).
+    /// The maximum size of an unencrypted frame: ``streamState`` with worst-case LZW expansion (12 bits per byte).
     package static let streamFrame = 30 << 20
-    /// Bytes of a ping, a header or one node of a push/pull on a stream. A node with the longest name and metadata has
-    /// less than a thousand; later versions may add fields.
+    /// The maximum size of a ping, a header or one push/pull node on a stream. Current nodes need less than 1,000
+    /// bytes; the rest allows for future fields.
     package static let streamHead = 4 << 10
-    /// Bytes that a compressed stream may grow to.
+    /// The maximum size of a stream after decompression.
     package static let decompressedStream = 40 << 20
-    /// How many times its length a longer stream may grow to. States of nodes grow to about five times their length.
-    /// LZW could make 40 MB of 30 KB, which would cost a tenth of a second for each.
+    /// The maximum compression ratio of a large stream. Real state has a ratio of about 5, whereas a crafted 30 KB
+    /// input could expand to 40 MB and take 100 ms to decompress.
     package static let decompressedRatio = 64
-    /// Nodes of one push/pull (memberlist's `maxPushPullNodes` is a million; this implementation is made for
-    /// thousands).
+    /// The maximum number of nodes in a push/pull. memberlist's `maxPushPullNodes` allows a million.
     package static let nodesPerPushPull = 65_536
-    /// Bytes of a user message on a stream.
+    /// The maximum size of a user message on a stream.
     package static let streamUserMessage = 20 << 20
 
-    /// Bytes that a compressed stream of `count` bytes may grow to.
+    /// Returns the maximum decompressed size of a stream of `count` bytes.
     static func decompressed(from count: Int) -> Int {
         min(max(decompressedDatagram, decompressedRatio * count), decompressedStream)
     }

@@ -1,13 +1,13 @@
 import Glibc
 package import StellarCore
 
-/// The node's bridge: it connects the containers, and has the gateway's address.
+/// The Linux bridge that connects a node's containers and holds the gateway address.
 package struct Bridge: Sendable, Hashable {
     /// The interface's name, at most 15 bytes.
     package var name: String
-    /// The node's part of the network; the bridge has its first address.
+    /// The node's subnet. The bridge gets its first address.
     package var subnet: IPv4Subnet
-    /// The cluster's network, where it is known.
+    /// The cluster network, if known.
     package var network: IPv4Subnet?
 
     package init(_ name: String, subnet: IPv4Subnet, network: IPv4Subnet? = nil) {
@@ -16,13 +16,13 @@ package struct Bridge: Sendable, Hashable {
         self.network = network
     }
 
-    /// Makes the bridge if it is missing, gives it the gateway's address, and switches it on. Called again it changes nothing.
+    /// Creates the bridge if it is missing, assigns the gateway address and brings it up. Idempotent.
     ///
-    /// It removes the gateway address of a subnet that this node had earlier, as another node may have that subnet now. Other
-    /// addresses stay: the bridge may be the host's own.
+    /// Removes the gateway address of any previous subnet of this node, because another node may own that subnet now.
+    /// Other addresses are kept, because the host may use the bridge too.
     ///
-    /// - Throws: ``NetworkError`` `failedPrecondition` when an interface of that name is not a bridge (it may be the host's
-    ///   network card), or has another address in the node's subnet, with which CNI fails.
+    /// - Throws: ``NetworkError`` `failedPrecondition` if the interface exists but is not a bridge, or if it has
+    ///   another address in the node's subnet, which would make CNI fail.
     package func ensure() async throws {
         try await RouteSession.open { session in try ensure(in: &session) }
     }
@@ -42,14 +42,14 @@ package struct Bridge: Sendable, Hashable {
                     + "(ip address del \(conflict) dev \(name)), or choose another Bridge or Subnet"
             )
         }
-        // The kernel removes the secondaries of a primary address, ours among them where both were in one network.
+        // Deleting a primary address also deletes its secondaries, which may include the gateway address.
         if try !session.addresses(of: bridge).contains(address) {
             try session.addAddress(gateway, prefixLength: subnet.prefixLength, to: bridge)
         }
         if !bridge.isUp { try session.setUp(bridge) }
     }
 
-    /// Removes the bridge; a missing one is fine. Throws for an interface of that name that is not a bridge.
+    /// Removes the bridge if it exists. Throws if the interface is not a bridge.
     package func remove() async throws {
         try await RouteSession.open { session in
             guard let bridge = try find(in: &session) else { return }
@@ -57,20 +57,20 @@ package struct Bridge: Sendable, Hashable {
         }
     }
 
-    /// Whether a daemon set the address earlier: it is the gateway of a node's subnet, or of this node's with another prefix
-    /// length, from a network of another size.
+    /// Whether a previous daemon assigned the address: it is the gateway of a node subnet, or this node's gateway with
+    /// a different prefix length because the cluster network was resized.
     private func isEarlierGateway(_ address: InterfaceAddress) -> Bool {
         if address.address == subnet.gateway { return true }
         guard let network, address.prefixLength == network.prefixLength + IPv4Subnet.nodeBits else { return false }
         return network.contains(address.address) && address.subnet?.gateway == address.address
     }
 
-    /// Makes the bridge; a running plugin may have made it meanwhile.
+    /// Creates the bridge. A CNI plugin may create it concurrently.
     private func make(in session: inout RouteSession) throws -> Link {
         do {
             let bridge = try session.createBridge(name)
-            // Sets the address that it has. Otherwise it takes that of a port, and another one when the port is removed, and
-            // containers have a stale address of their gateway.
+            // Pin the MAC address. Otherwise the bridge adopts a port's address and changes it when that port is
+            // removed, which leaves containers with a stale ARP entry for the gateway.
             try session.setHardwareAddress(of: bridge, to: bridge.hardwareAddress)
             return bridge
         } catch let error as SystemCallError where error.number == EEXIST {
@@ -84,7 +84,7 @@ package struct Bridge: Sendable, Hashable {
         guard link.kind == "bridge" else {
             throw NetworkError(
                 .failedPrecondition,
-                "interface \(name) is not a bridge but \(link.kind ?? "a hardware interface"); "
+                "interface \(name) exists but is not a bridge (type: \(link.kind ?? "hardware")); "
                     + "rename or remove it, or choose another Bridge"
             )
         }

@@ -22,10 +22,10 @@ enum PacketForwarding {
     }
 }
 
-/// Whether packets of 127.0.0.1 may leave by an interface, to a container whose port is published (`route_localnet`,
-/// ip-sysctl.rst). The firewall's rules must be there before (``NodeFirewall``).
+/// Controls `route_localnet` (ip-sysctl.rst), which lets traffic from 127.0.0.1 reach a container's published port.
+/// Install the ``NodeFirewall`` rules before enabling it.
 enum LoopbackRouting {
-    /// The interfaces by which the containers of other nodes are reached. Blocks.
+    /// Returns the interfaces that lead to containers on other nodes. Blocks.
     static func links(to subnets: [IPv4Subnet]) throws -> [String] {
         guard !subnets.isEmpty else { return [] }
         var session = try RouteSession()
@@ -34,7 +34,7 @@ enum LoopbackRouting {
         return Set(found.compactMap { names[$0] }).subtracting(["lo"]).sorted()
     }
 
-    /// Blocks. An interface that does not exist is skipped.
+    /// Sets `route_localnet` on the interfaces, skipping any that do not exist. Blocks.
     static func set(_ isOn: Bool, on interfaces: [String]) throws {
         let wanted = isOn ? "1\n" : "0\n"
         for interface in interfaces {

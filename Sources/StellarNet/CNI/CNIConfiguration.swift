@@ -15,7 +15,7 @@ enum CNIConfiguration: Sendable, Hashable {
         var peerAddress: String
         /// The daemon's unix socket, preferred to `peerAddress`.
         var socket: String?
-        /// Largest packet of the containers' interfaces, in bytes; the kernel's own unless given.
+        /// The MTU of container interfaces, in bytes; nil uses the kernel's default.
         var mtu: UInt32?
     }
 
@@ -48,7 +48,7 @@ enum CNIConfiguration: Sendable, Hashable {
             var address: String
         }
 
-        // The member names are those that stellar-cni-ipam reads.
+        // stellar-cni-ipam reads these keys.
         enum CodingKeys: String, CodingKey {
             case type, addresses, socket
             case nodeID = "node_name"
@@ -62,7 +62,7 @@ enum CNIConfiguration: Sendable, Hashable {
         var socket: String?
     }
 
-    /// The JSON text. `previous` is the text of the result of ADD.
+    /// Encodes the configuration as JSON. `previous` is the raw result of ADD.
     func encoded(version: CNIVersion, previous: [UInt8]? = nil) throws -> [UInt8] {
         let document =
             switch self {
@@ -96,7 +96,7 @@ enum CNIConfiguration: Sendable, Hashable {
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         var text = Array(try encoder.encode(document))
         if let previous {
-            // The result goes on as the plugin printed it, with members that are unknown here.
+            // Pass the result through verbatim, to preserve fields that Stellar does not know.
             text.removeLast()
             text += Array(#","prevResult":"#.utf8) + previous + Array("}".utf8)
         }

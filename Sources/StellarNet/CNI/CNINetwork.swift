@@ -1,6 +1,6 @@
 import FoundationEssentials
 
-/// One plugin with its configuration, and the commands on it.
+/// A CNI plugin and its configuration.
 ///
 /// The plugin itself runs the IPAM plugin that the configuration names.
 struct CNINetwork: Sendable {
@@ -10,9 +10,9 @@ struct CNINetwork: Sendable {
     var version: CNIVersion
     var pluginPaths: [String]
 
-    /// Joins the container to the network.
+    /// Attaches the container to the network.
     ///
-    /// - Returns: the plugin's result, and its text to be kept for CHECK and DEL.
+    /// - Returns: The parsed result, and the raw result to store for CHECK and DEL.
     func add(
         _ containerID: String,
         namespace: String,
@@ -22,17 +22,17 @@ struct CNINetwork: Sendable {
         do {
             return (try CNIResult(text: String(decoding: output, as: UTF8.self)), output)
         } catch {
-            throw plugin.misbehaved("ADD \(containerID) gave no CNI result", output)
+            throw plugin.misbehaved("ADD \(containerID) returned no CNI result", output)
         }
     }
 
-    /// Throws where the container is not joined as `previous` says. Does nothing below version 0.4.0, which has no CHECK.
+    /// Throws if the container's network does not match `previous`. Does nothing before CNI 0.4.0, which added CHECK.
     func check(_ containerID: String, namespace: String, interface: String, previous: [UInt8]) async throws {
         guard version >= .v0_4_0 else { return }
         _ = try await run(.check, containerID, namespace, interface, previous: previous)
     }
 
-    /// Removes the container from the network. Plugins succeed when nothing is left to do.
+    /// Detaches the container from the network. Succeeds if it is already detached.
     func delete(_ containerID: String, namespace: String?, interface: String, previous: [UInt8]?) async throws {
         _ = try await run(.delete, containerID, namespace, interface, previous: version >= .v0_4_0 ? previous : nil)
     }
@@ -62,7 +62,7 @@ extension CNIPlugin {
         var supportedVersions: [String]
     }
 
-    /// The versions that the plugin supports; those unknown here are left out.
+    /// Returns the CNI versions that the plugin supports, ignoring unknown ones.
     func supportedVersions(pluginPaths: [String]) async throws -> Set<CNIVersion> {
         let output = try await run(
             CNIInvocation(
@@ -74,12 +74,12 @@ extension CNIPlugin {
             )
         )
         guard let response = try? JSONDecoder().decode(VersionResponse.self, from: Data(output)) else {
-            throw misbehaved("VERSION gave no list of versions", output)
+            throw misbehaved("VERSION returned no list of versions", output)
         }
         return Set(response.supportedVersions.compactMap(CNIVersion.init(rawValue:)))
     }
 
-    /// The best version that all of the plugins support.
+    /// Returns the newest CNI version that all the plugins support.
     static func commonVersion(
         of plugins: [(name: String, versions: Set<CNIVersion>)]
     ) throws(NetworkError) -> CNIVersion {
@@ -93,7 +93,7 @@ extension CNIPlugin {
         throw NetworkError(
             .failedPrecondition,
             "the CNI plugins have no version from 0.3.1 to 1.0.0 in common (\(supported.joined(separator: "; "))); "
-                + "install plugins 0.6 or newer"
+                + "install CNI plugins 0.6 or newer"
         )
     }
 }

@@ -5,17 +5,17 @@ struct CNINetworks: Sendable {
     /// The paths of all plugins.
     var executables: [String]
 
-    /// Whether the plugins and iptables are still there: their packages may have been removed. Blocks.
+    /// Whether the plugins and iptables are still installed. Blocks.
     var areInstalled: Bool {
         executables.allSatisfy(FileSystem.isExecutable) && HostPrograms.iptables() != nil
     }
 
-    /// Finds the plugins and the best version they have in common.
+    /// Finds the plugins and the newest CNI version they have in common.
     ///
-    /// - Throws: ``NetworkError`` with the plugin that is missing, or that prints no versions.
+    /// - Throws: ``NetworkError`` if a plugin is missing or does not report its versions.
     static func find(for configuration: ContainerNetworkConfiguration, mtu: UInt32?) async throws -> CNINetworks {
         let own = configuration.ownPluginDirectory.map { [$0] } ?? []
-        // CNI_PATH: the bridge plugin looks for the IPAM plugin there, and for nothing else.
+        // CNI_PATH. The bridge plugin uses it only to find the IPAM plugin.
         let paths = own + configuration.pluginPaths
         let places = [
             ("bridge", configuration.pluginPaths), ("loopback", configuration.pluginPaths),

@@ -5,7 +5,7 @@ import StellarSystem
 struct CNIInvocation: Sendable, Hashable {
     var command: CNICommand
     var containerID: String
-    /// The namespace's path; nil only where the specification allows it: DEL of a deleted namespace, VERSION.
+    /// The network namespace's path. Nil only for VERSION, and for DEL after the namespace was deleted.
     var namespace: String?
     var interface: String
     var pluginPaths: [String]
@@ -29,22 +29,22 @@ struct CNIInvocation: Sendable, Hashable {
 
 /// A plugin's executable. It runs once per command, gets the configuration on standard input, and prints JSON.
 struct CNIPlugin: Sendable, Hashable {
-    /// Results are a few hundred bytes; more than this is a fault of the plugin.
+    /// The output limit. A normal result is a few hundred bytes.
     static let outputLimitBytes = 256 * 1024
-    /// A plugin that has not ended by then hangs: `bridge` takes some 10 ms, and up to a few seconds where a host
-    /// with thousands of firewall rules makes `iptables` wait for its lock.
+    /// The default timeout. `bridge` normally takes about 10 ms, or a few seconds if `iptables` has to wait for its
+    /// lock on a host with thousands of rules.
     static let standardTimeout = Duration.seconds(20)
-    /// How much of what a plugin printed goes into an error.
+    /// The maximum amount of plugin output to quote in an error.
     private static let quotedBytes = 512
 
     var name: String
     var path: String
     var timeout = Self.standardTimeout
 
-    /// Runs the plugin to its end and returns its standard output.
+    /// Runs the plugin and returns its standard output.
     ///
-    /// After ``timeout``, or when the task is cancelled, it is killed, with an `iptables` that it may wait for.
-    /// - Throws: ``NetworkError`` naming the plugin and the command, with the error it gave or what it printed.
+    /// On ``timeout`` or cancellation, kills the plugin and any `iptables` process that it started.
+    /// - Throws: ``NetworkError`` with the plugin's name, the command, and the plugin's error or output.
     func run(_ invocation: CNIInvocation) async throws -> [UInt8] {
         let program = ProgramRun(
             path: path,
@@ -58,7 +58,8 @@ struct CNIPlugin: Sendable, Hashable {
         case .timedOut:
             throw NetworkError(
                 .deadlineExceeded,
-                "\(what): no response within \(timeout), killed; if it is only slow, raise CNITimeout (--cni-timeout)"
+                "\(what): timed out after \(timeout) and was killed; "
+                    + "if the plugin is just slow, raise CNITimeout (--cni-timeout)"
             )
         case .failed(let reason):
             throw NetworkError(.unavailable, "\(what): \(reason); \(CNIPluginPaths.remedy(name))")
@@ -73,10 +74,10 @@ struct CNIPlugin: Sendable, Hashable {
     func misbehaved(_ what: String, _ output: [UInt8]) -> NetworkError {
         let printed = Self.printed(output)
         let remedy = CNIPluginPaths.remedy(name)
-        return NetworkError(.internalError, "CNI plugin \(name) (\(path)) \(what) but \(printed); \(remedy)")
+        return NetworkError(.internalError, "CNI plugin \(name) (\(path)) \(what) and \(printed); \(remedy)")
     }
 
-    /// Why a plugin failed: its error object, else what it printed.
+    /// Describes a failure using the plugin's error object or, failing that, its output.
     private func reason(_ end: ProgramRun.End, _ output: [UInt8], _ errors: [UInt8]) -> String {
         if let error = try? JSONDecoder().decode(CNIPluginError.self, from: Data(output)) {
             return error.description
@@ -89,7 +90,7 @@ struct CNIPlugin: Sendable, Hashable {
         return "\(how) and \(Self.printed(output, errors)); \(CNIPluginPaths.remedy(name))"
     }
 
-    /// What a plugin printed, shortened, with control characters replaced.
+    /// Describes the plugin's output, truncated and with control characters replaced.
     private static func printed(_ output: [UInt8], _ errors: [UInt8] = []) -> String {
         let all = (output + errors).prefix(quotedBytes)
         guard !all.isEmpty else { return "printed nothing" }

@@ -1,14 +1,13 @@
 import StellarCore
 
-/// The directories of plugins, and the remedy for a missing one.
+/// Locates CNI plugin binaries.
 package enum CNIPluginPaths {
-    /// The directories of containerd, of the CNI project's releases, and of Debian.
+    /// The plugin directories used by containerd, the CNI project's releases, and Debian.
     package static let standard = ["/opt/containerd/bin", "/opt/cni/bin", "/usr/lib/cni"]
 
-    /// The first executable of this name.
+    /// Returns the path of the first executable named `plugin` in `directories`.
     ///
-    /// - Throws: ``NetworkError`` `failedPrecondition` naming the plugin, every directory that was searched, and where to
-    ///   get it.
+    /// - Throws: ``NetworkError`` `failedPrecondition` with the directories searched and how to install the plugin.
     static func find(_ plugin: String, in directories: [String]) throws(NetworkError) -> String {
         let isPlainName = !plugin.isEmpty && !plugin.hasSlash && plugin != "." && plugin != ".."
         if isPlainName {
@@ -22,10 +21,10 @@ package enum CNIPluginPaths {
         )
     }
 
-    /// What to do about a plugin that is missing or misbehaves.
+    /// Returns the advice to show if a plugin is missing or broken.
     static func remedy(_ plugin: String) -> String {
         plugin == CNIConfiguration.ipamPlugin
-            ? "restart the stellar daemon, which installs it"
-            : "install Debian's package containernetworking-plugins, or correct CNIBinPaths"
+            ? "restart the stellar daemon to install it"
+            : "install the Debian package containernetworking-plugins, or correct CNIBinPaths"
     }
 }

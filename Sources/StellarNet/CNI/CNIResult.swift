@@ -3,7 +3,7 @@ package import StellarCore
 
 /// The result of a plugin's ADD (CNI specification 0.2.0 to 1.0.0, section "Success", earlier "Result").
 package struct CNIResult: Sendable, Hashable {
-    /// An interface the plugin made.
+    /// An interface that the plugin created.
     package struct Interface: Sendable, Hashable, Codable {
         package var name: String
         /// The hardware address, `aa:bb:cc:dd:ee:ff`.
@@ -12,7 +12,7 @@ package struct CNIResult: Sendable, Hashable {
         package var sandbox: String?
     }
 
-    /// An address that the plugin gave.
+    /// An address that the plugin assigned.
     package struct Address: Sendable, Hashable {
         package var address: IPv4Address
         /// The prefix length of the address's network.
@@ -24,11 +24,11 @@ package struct CNIResult: Sendable, Hashable {
 
     package var version: CNIVersion
     package var interfaces: [Interface]
-    /// The IPv4 addresses; others are left out.
+    /// The IPv4 addresses. IPv6 addresses are ignored.
     package var addresses: [Address]
 
-    /// The first address of the interface of this name in a sandbox; where the plugin named no interfaces, the first
-    /// address.
+    /// Returns the first address of the named container interface, or the first address overall if the result lists no
+    /// interfaces.
     package func address(of interface: String) -> Address? {
         addresses.first { address in
             guard let index = address.interface, interfaces.indices.contains(index) else { return true }
@@ -42,7 +42,7 @@ extension CNIResult: Decodable {
         case cniVersion, interfaces, ips, ip4
     }
 
-    /// An entry of `ips`: `version` is there before 1.0.0 only.
+    /// An entry of `ips`. CNI 1.0.0 removed its `version` field.
     private struct Entry: Decodable {
         var address: String
         var gateway: String?
@@ -57,7 +57,7 @@ extension CNIResult: Decodable {
 
     package init(from decoder: any Decoder) throws {
         let container = try decoder.container(keyedBy: CodingKeys.self)
-        // A result without a version has the form of the first version.
+        // A result without a version uses the 0.1.0 format.
         let named = try container.decodeIfPresent(String.self, forKey: .cniVersion) ?? CNIVersion.v0_1_0.rawValue
         guard let version = CNIVersion(rawValue: named) else {
             throw DecodingError.dataCorruptedError(
@@ -102,7 +102,7 @@ extension CNIResult {
 
 /// The error object that a failing plugin prints (CNI specification, section "Error").
 package struct CNIPluginError: Sendable, Hashable, Codable, CustomStringConvertible {
-    /// 1 to 99 are the specification's, 100 and above the plugin's own.
+    /// The error code. The specification reserves 1 to 99; codes from 100 are plugin-specific.
     package var code: Int
     package var message: String
     package var details: String?

@@ -12,7 +12,7 @@ package enum CNIVersion: String, Sendable, Hashable, Codable, CaseIterable, Comp
         a.rawValue < b.rawValue
     }
 
-    /// The versions of our configurations, best first. Before 0.3.1 a result cannot name its interfaces.
+    /// The versions that Stellar offers, newest first. Results before 0.3.1 cannot name their interfaces.
     static let offered: [CNIVersion] = [.v1_0_0, .v0_4_0, .v0_3_1]
 }
 

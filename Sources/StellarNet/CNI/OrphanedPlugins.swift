@@ -1,24 +1,24 @@
 import Glibc
 import StellarSystem
 
-/// Plugins that outlived a killed daemon. The next daemon ends them, as they would work against its clean-up.
+/// Finds and kills CNI plugins that outlived a killed daemon, so that they do not interfere with cleanup.
 enum OrphanedPlugins {
-    /// The ids of processes whose environment names a namespace under `directory`. Processes in another mount namespace do not
-    /// count: their daemon may use the same path for other files.
+    /// Returns the IDs of processes whose `CNI_NETNS` is under `directory`. Ignores processes in other mount
+    /// namespaces, where the same path may refer to different files.
     static func find(under directory: String) throws -> [pid_t] {
         let prefix = "CNI_NETNS=\(directory)/"
         let own = try FileSystem.namespace("mnt", of: "self")
         return try FileSystem.names(in: "/proc").compactMap { pid_t($0) }.filter { pid in
-            // No environment: the process has ended, or belongs to another user.
+            // The environment is unreadable if the process has exited or belongs to another user.
             guard pid != getpid(), let environment = try? FileSystem.read("/proc/\(pid)/environ") else { return false }
             guard has(environment, prefix) else { return false }
-            // A daemon with mounts of its own gets a new namespace with each start.
+            // A daemon with private mounts gets a new mount namespace on every start.
             if HostMounts.areSeparate { return isSame("/proc/\(pid)/root\(directory)", directory) }
             return (try? FileSystem.namespace("mnt", of: "\(pid)")) == own
         }
     }
 
-    /// Kills them and waits until they have ended. Returns how many there were.
+    /// Kills the orphaned plugins, waits for them to exit, and returns their number.
     @discardableResult
     static func end(under directory: String) throws -> Int {
         let pids = try find(under: directory)
@@ -30,11 +30,12 @@ enum OrphanedPlugins {
         return pids.count
     }
 
-    /// A killed process ends within milliseconds, unless it hangs in the kernel.
+    /// A killed process exits within milliseconds unless it is blocked in the kernel.
     private static let maximumWaits = 200
     private static let waitMicroseconds: UInt32 = 10_000
 
-    /// Whether one of the variables, which end with NUL, begins so. With C's functions, as a host has thousands of processes.
+    /// Whether any NUL-terminated variable starts with `prefix`. Uses C functions for speed, because a host can have
+    /// thousands of processes.
     private static func has(_ environment: String, _ prefix: String) -> Bool {
         environment.withCString { start in
             var variable = start

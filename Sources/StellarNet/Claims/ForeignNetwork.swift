@@ -1,7 +1,8 @@
 package import StellarCore
 
-/// A part of the cluster's network that the host uses itself: for a bridge of Docker, a VPN, or its own link. No container can
-/// have an address of it, as the host would look for it elsewhere.
+/// A range in the cluster network that the host already uses, for example for a Docker bridge, a VPN or its LAN.
+///
+/// Containers cannot use these addresses, because the host would route their traffic elsewhere.
 package struct ForeignNetwork: Sendable, Hashable, CustomStringConvertible {
     package var subnet: IPv4Subnet
     /// The interface's name.
@@ -14,11 +15,11 @@ package struct ForeignNetwork: Sendable, Hashable, CustomStringConvertible {
 
     package var description: String { "\(subnet) (\(link))" }
 
-    /// Those within `network`, by address; a wider route, such as one to a whole company, counts for nothing.
+    /// Returns the host's ranges inside `network`, sorted by address. Ignores routes that are wider than `network`.
     ///
     /// - Parameters:
-    ///   - links: the names of interfaces by their numbers.
-    ///   - own: the interfaces of this daemon.
+    ///   - links: The interface names by index.
+    ///   - own: This daemon's own interfaces.
     static func all(
         in network: IPv4Subnet,
         links: [Int32: String],
@@ -36,7 +37,7 @@ package struct ForeignNetwork: Sendable, Hashable, CustomStringConvertible {
         }
         for address in addresses {
             add(address.subnet, address.link)
-            // A link that is wider than the network leaves one address that no container can have.
+            // If the interface's subnet is wider than the cluster network, only the host's own address conflicts.
             if address.subnet.map({ !network.contains($0) }) ?? false {
                 add(IPv4Subnet(containing: address.address, prefixLength: 32), address.link)
             }

@@ -1,10 +1,10 @@
 package import StellarCore
 
-/// A node's claim of a part of the cluster's network, as the replicated store has it.
+/// A node's claim to a subnet of the cluster network, as recorded in the store.
 package struct SubnetClaim: Sendable, Hashable {
     package var node: String
     package var subnet: IPv4Subnet
-    /// When it was written, by the store's clock: the same on every node.
+    /// The store's timestamp for the claim, which is the same on every node.
     package var stamp: UInt64
 
     package init(node: String, subnet: IPv4Subnet, stamp: UInt64) {
@@ -13,28 +13,28 @@ package struct SubnetClaim: Sendable, Hashable {
         self.stamp = stamp
     }
 
-    /// Orders claims: of two that overlap the first stands. The older claim comes first; at equal stamps, the lower name.
+    /// Orders claims by priority: oldest first, then by node name. If two claims overlap, the first one wins.
     static func precedes(_ a: SubnetClaim, _ b: SubnetClaim) -> Bool {
         (a.stamp, a.node) < (b.stamp, b.node)
     }
 }
 
-/// Which of all claims stand. Nodes with the same claims get the same table, in whatever order the claims came.
+/// Resolves conflicts between claims. The result does not depend on the order in which the claims arrived.
 package struct SubnetTable: Sendable {
-    /// The claims that stand, in the order of their addresses. No two overlap.
+    /// The winning claims, sorted by address. No two overlap.
     package let standing: [SubnetClaim]
-    /// The claims that must yield, oldest first, each with the claim that stands instead.
+    /// The losing claims, oldest first, each with the claim that it lost to.
     package let yielding: [(claim: SubnetClaim, to: SubnetClaim)]
 
-    /// A larger claim is ignored: no cluster's network makes one (a /0 is cut into /10s), and one such record, written by hand,
-    /// would take the subnets of all nodes.
+    /// Claims with a shorter prefix are ignored. No cluster network produces one (even a /0 splits into /10s), and a
+    /// single handwritten record like that could displace every node.
     private static let shortestPrefix = IPv4Subnet.nodeBits
 
     package init(_ claims: some Sequence<SubnetClaim>) {
         var standing: [SubnetClaim] = []
         var yielding: [(claim: SubnetClaim, to: SubnetClaim)] = []
-        // Most claims are parts of one network, all of one size: equal or apart. Only claims of another size are compared with
-        // each.
+        // Claims of the same size are either equal or disjoint, so a dictionary lookup is enough. Only claims of a
+        // different size need a linear scan.
         var exact: [IPv4Subnet: SubnetClaim] = [:]
         var sizes: Set<Int> = []
         for claim in claims.sorted(by: SubnetClaim.precedes) where claim.subnet.prefixLength >= Self.shortestPrefix {
@@ -52,7 +52,7 @@ package struct SubnetTable: Sendable {
         self.yielding = yielding
     }
 
-    /// The claim that the node's own must yield to; nil where its own stands, or it has none.
+    /// Returns the claim that beats the claim of `node`, or nil if `node` has no losing claim.
     package func holder(insteadOf node: String) -> SubnetClaim? {
         yielding.first { $0.claim.node == node }?.to
     }

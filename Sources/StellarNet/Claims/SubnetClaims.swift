@@ -1,44 +1,43 @@
 package import StellarCore
 
-/// Claims a subnet for one node, and decides when its containers may start on it.
+/// A state machine that claims a subnet for a node and decides when containers may start on it.
 ///
 /// ## Design
-/// A claim is one record in the replicated store, written by its node. All nodes judge claims alike (``SubnetTable``): of two
-/// that overlap the older one stands, and the node with the younger one claims another subnet. So nodes that are connected
-/// end with different subnets, whatever happened in a split.
+/// Each node writes its claim as one record in the store. All nodes resolve conflicts the same way (``SubnetTable``):
+/// if two claims overlap, the older one wins and the other node claims a different subnet. Connected nodes therefore
+/// converge on distinct subnets, even after a network partition.
 ///
-/// That alone would let two nodes that join at once start containers on one subnet for a moment. So a new claim is confirmed
-/// first: every other live node has it (the store's watermark says so, or the node acknowledges it), and time has passed in
-/// which an older claim would have arrived. The wait is bounded, for missing acknowledgements and for configured
-/// peers that do not respond. After such a wait, and after a split, a node may have to give up a subnet that has containers.
+/// On its own, that would let two nodes that join at the same time briefly start containers on the same subnet. A new
+/// claim must therefore be confirmed first: every other live node must have it (according to the store's watermark or
+/// an acknowledgement), and enough time must pass for an older claim to arrive. The waits for acknowledgements and for
+/// configured peers have timeouts. After a timeout or a network partition, a node may have to give up a subnet that
+/// already has containers.
 ///
-/// A confirmed claim is kept on the node's own disk: at the next start it counts at once, unless it is disputed.
+/// A confirmed claim is saved on the node's disk and takes effect immediately on the next start, unless it is disputed.
 ///
-/// Call ``evaluate(_:now:)`` whenever its view changes, and at ``deadline``. The machine remembers acknowledgements and what
-/// depends on time.
+/// Call ``evaluate(_:now:)`` whenever the view changes, and at ``deadline``.
 package struct SubnetClaims: Sendable {
-    /// How long a node with configured or remembered peers waits for them before it claims a subnet. Gossip joins within a
-    /// second where a peer responds; the API serves meanwhile.
+    /// How long a node waits for its configured or remembered peers before it claims a subnet. Joining takes under a
+    /// second if a peer responds, and the API is available during the wait.
     package static let searchLimit = Duration.seconds(10)
-    /// How long after a claim an older one, written elsewhere in the same moment, may still arrive: fresh changes ride on
-    /// gossip and are everywhere within about a second.
+    /// How long to wait for an older, concurrent claim to arrive. Gossip spreads a change in about a second.
     package static let objectionTime = Duration.seconds(1)
-    /// How long a live node may take to acknowledge the claim. Gossip finds a node dead before.
+    /// How long to wait for a live node to acknowledge the claim. Gossip declares a failed node down sooner than this.
     package static let confirmLimit = Duration.seconds(10)
 
-    /// What the node knows at one moment.
+    /// A snapshot of the node's knowledge of the cluster.
     package struct View: Sendable, Hashable {
-        /// The claims of all nodes, this one's too.
+        /// The claims of all nodes, including this one.
         package var claims: [SubnetClaim]
         /// The names of the other live nodes.
         package var others: Set<String>
-        /// By node: the stamp up to which it has all of this node's writes.
+        /// For each node, the timestamp up to which it has received all of this node's writes.
         package var seen: [String: UInt64]
-        /// Whether this node has received all that another node holds.
+        /// Whether this node has completed a full sync with another node.
         package var hasSynced: Bool
         /// Whether this node has configured or remembered peers.
         package var expectsOthers: Bool
-        /// The parts of the network that the host uses itself: no new claim has one of them.
+        /// The ranges that the host already uses. New claims avoid them if possible.
         package var foreign: [IPv4Subnet]
 
         package init(
@@ -58,39 +57,39 @@ package struct SubnetClaims: Sendable {
         }
     }
 
-    /// How far the node has come.
+    /// The state of the node's claim.
     package enum Standing: Sendable, Hashable {
-        /// It has no claim yet: it waits for its peers, or its claim is being written.
+        /// The node is waiting for its peers, or is still writing its claim.
         case unclaimed
-        /// Not every live node has its claim yet.
+        /// The claim has not yet reached every live node.
         case confirming(IPv4Subnet)
         /// Containers may start.
         case held(IPv4Subnet)
-        /// Its claim must yield to that of `by`; it claims another subnet.
+        /// The claim lost to that of node `by`, so the node must claim another subnet.
         case disputed(IPv4Subnet, by: String)
-        /// The network has no free subnet; why, in a sentence.
+        /// The network has no free subnet. The value is the error message.
         case exhausted(String)
     }
 
     package let node: String
-    /// The cluster's network, which is cut into 1024 subnets.
+    /// The cluster network, which is divided into 1024 subnets.
     package let network: IPv4Subnet
     package private(set) var standing = Standing.unclaimed
-    /// When to evaluate at the latest, even if the view does not change; nil where only a change matters.
+    /// The time to evaluate again even if the view has not changed, or nil if no timer is needed.
     package private(set) var deadline: Duration?
-    /// The confirmed claim, to be kept on this node's disk.
+    /// The confirmed claim, which the caller saves to disk.
     package private(set) var confirmed: SubnetClaim?
 
     private let start: Duration
     private var hasSearched = false
-    /// The claim that waits for confirmation, and since when.
+    /// The claim that is awaiting confirmation, and the time the wait began.
     private var confirming: (claim: SubnetClaim, since: Duration)?
-    /// By node: the stamp of the newest claim of this node that it acknowledged.
+    /// For each node, the timestamp of the newest claim that it acknowledged.
     private var acknowledged: [String: UInt64] = [:]
 
     /// - Parameters:
-    ///   - confirmed: from this node's disk.
-    ///   - now: of any clock that only goes forward.
+    ///   - confirmed: The claim saved on this node's disk.
+    ///   - now: The current time on a monotonic clock.
     package init(node: String, network: IPv4Subnet, confirmed: SubnetClaim? = nil, now: Duration) {
         self.node = node
         self.network = network
@@ -98,17 +97,19 @@ package struct SubnetClaims: Sendable {
         start = now
     }
 
-    /// The stamp of the claim that live nodes should acknowledge; nil where none waits for confirmation.
+    /// The timestamp of the claim that live nodes should acknowledge, or nil if no claim is awaiting confirmation.
     package var unconfirmedStamp: UInt64? {
         confirming?.claim.stamp
     }
 
-    /// `node` says that it has this node's writes up to `stamp`.
+    /// Records that `node` has received this node's writes up to `stamp`.
     package mutating func acknowledge(_ stamp: UInt64, by node: String) {
         acknowledged[node] = max(stamp, acknowledged[node] ?? 0)
     }
 
-    /// Judges the view. Returns the subnet to claim: the caller writes the claim into the store and evaluates again.
+    /// Updates the state from `view`.
+    ///
+    /// - Returns: A subnet to claim, if any. The caller writes the claim to the store and evaluates again.
     package mutating func evaluate(_ view: View, now: Duration) -> IPv4Subnet? {
         deadline = nil
         let table = SubnetTable(view.claims)
@@ -152,19 +153,19 @@ package struct SubnetClaims: Sendable {
         }
     }
 
-    /// The subnet to claim, in place of the claim that must yield.
+    /// Chooses a subnet to claim. `own` is the node's losing claim, if it has one.
     private mutating func claim(_ table: SubnetTable, _ view: View, after own: SubnetClaim?) -> IPv4Subnet? {
         guard hasSearched else {
             deadline = start + Self.searchLimit
             return nil
         }
         let taken = table.standing.filter { $0.node != node }.map(\.subnet)
-        // A node that was forgotten takes its former subnet where that is free: its containers need not move.
+        // A forgotten node reclaims its previous subnet if it is free, so that its containers keep their addresses.
         if own == nil, let former = confirmed?.subnet, isOfNetwork(former), !taken.contains(where: former.overlaps) {
             return former
         }
-        // Of many nodes that must yield at once the first takes the first free subnet, the second the second, and so on: nodes
-        // with the same view choose different subnets.
+        // If several nodes lose at once, the n-th loser takes the n-th free subnet, so that nodes with the same view
+        // choose different subnets.
         let before = table.yielding.filter { yielding in
             view.others.contains(yielding.claim.node) && own.map { SubnetClaim.precedes(yielding.claim, $0) } ?? true
         }
@@ -172,7 +173,7 @@ package struct SubnetClaims: Sendable {
             return free
         }
         do {
-            // A host that uses the whole network itself gets a subnet all the same; the health of the node says so.
+            // If the host already uses every free subnet, claim one anyway. The node's health reports the conflict.
             return try SubnetPlan.lowestFree(of: network, taken: taken, after: before.count)
         } catch {
             standing = .exhausted(error.message)

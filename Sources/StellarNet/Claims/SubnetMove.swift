@@ -1,24 +1,24 @@
 package import StellarCore
 
-/// Decides when a node's containers must move, because its host uses another subnet.
+/// Tracks whether a node's containers must be reattached because its subnet changed.
 ///
 /// ## Design
-/// The host changes first, then the containers move, then the disk records the subnet that they are on. A daemon that dies
-/// in between finds the former subnet on its disk, and moves the containers at its next start.
+/// The host is reconfigured first, then the containers move, and only then is the new subnet saved to disk. If the
+/// daemon crashes in between, it finds the old subnet on disk and moves the containers on its next start.
 package struct SubnetMove: Sendable, Hashable {
-    /// The subnet of bridge, firewall, nameserver and addresses; nil before the host has one.
+    /// The subnet that the bridge, firewall, nameserver and IP allocator use, or nil if there is none yet.
     package private(set) var hostSubnet: IPv4Subnet?
-    /// The containers' subnet, as recorded on the disk; nil before the first.
+    /// The containers' subnet as saved on disk, or nil if none was saved.
     package private(set) var recorded: IPv4Subnet?
     /// Whether the containers must move to ``hostSubnet``.
     package private(set) var isPending = false
 
-    /// - Parameter recorded: from the disk.
+    /// - Parameter recorded: The subnet saved on disk.
     package init(recorded: IPv4Subnet? = nil) {
         self.recorded = recorded
     }
 
-    /// The host uses `subnet` from now on.
+    /// Records that the host now uses `subnet`.
     ///
     /// - Parameter droppedAddresses: Whether containers had addresses outside of `subnet`.
     /// - Returns: whether the containers must move.
@@ -30,17 +30,17 @@ package struct SubnetMove: Sendable, Hashable {
         return mustMove
     }
 
-    /// The containers are on ``hostSubnet``.
+    /// Records that the containers have moved to ``hostSubnet``.
     package mutating func containersMoved() {
         isPending = false
     }
 
-    /// The subnet to record on the disk; nil while containers must move, and when the disk has it.
+    /// The subnet to save to disk, or nil if it is already saved or a move is pending.
     package var unrecorded: IPv4Subnet? {
         isPending || hostSubnet == recorded ? nil : hostSubnet
     }
 
-    /// The disk has `subnet`.
+    /// Records that `subnet` was saved to disk.
     package mutating func wasRecorded(_ subnet: IPv4Subnet) {
         recorded = subnet
     }

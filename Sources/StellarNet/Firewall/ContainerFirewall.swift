@@ -1,13 +1,14 @@
 package import StellarCore
 
-/// The rules that keep other apps from a container.
+/// The firewall rules that isolate a container from other apps.
 ///
-/// They are in the container's own network namespace, where it has no right to change them. So they hold for neighbours on the
-/// bridge without `br_netfilter`, outlive a flush of the host's rules, and go with the container.
+/// The rules live in the container's network namespace, and the container lacks the capability to change them. They
+/// therefore apply to neighbours on the bridge without `br_netfilter`, survive a flush of the host's rules, and
+/// disappear with the container.
 package struct ContainerFirewall: Sendable, Hashable {
     private var rules: [String]
 
-    /// - Parameter trusted: the addresses that reach all ports: those of its app, and its node's.
+    /// - Parameter trusted: The addresses that may reach every port: those of the same app and of the node.
     package init(_ service: Service, trusted: Set<IPv4Address>) {
         rules = ["-i lo", "-m conntrack --ctstate RELATED,ESTABLISHED"]
         rules += service.endpoints.map { "-p \($0.protocol == .udp ? "udp" : "tcp") --dport \($0.port)" }
@@ -18,15 +19,15 @@ package struct ContainerFirewall: Sendable, Hashable {
         rules += trusted.sorted().map { "-s \($0)" }
     }
 
-    /// For `iptables-restore`. It drops instead of refusing: the first connection of a new replica on another node then goes
-    /// through with TCP's second try, when this node knows its address.
+    /// The input for `iptables-restore`. It uses DROP instead of REJECT so that a new replica on another node can
+    /// connect on a TCP retransmission, once this node has learned its address.
     var text: String {
         "*filter\n:INPUT DROP [0:0]\n" + rules.map { "-A INPUT \($0) -j ACCEPT\n" }.joined() + "COMMIT\n"
     }
 }
 
 extension ContainerNetwork {
-    /// Replaces the rules in a container's namespace, in one step.
+    /// Atomically replaces the rules in a container's namespace.
     package func apply(_ firewall: ContainerFirewall, to id: String) async throws {
         try await restoreRules(firewall.text, in: id)
     }
@@ -37,7 +38,8 @@ extension ContainerNetwork {
         try await run([program, "--wait=5"], in: id, input: text)
     }
 
-    /// Gives new interfaces of a container no IPv6: neighbours would reach their link-local addresses. Loopback keeps it.
+    /// Disables IPv6 on a container's new interfaces, so that neighbours cannot reach their link-local addresses.
+    /// Loopback keeps IPv6.
     package func disableIPv6(of id: String) async throws {
         try await run(["sysctl", "--ignore", "--write", "net.ipv6.conf.default.disable_ipv6=1"], in: id, input: "")
     }

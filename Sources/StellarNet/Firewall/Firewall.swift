@@ -1,21 +1,21 @@
 /// Reads and changes the host's firewall with `iptables-save` and `iptables-restore`.
 ///
-/// It works with both kinds of iptables, on nftables and legacy: with those of the host's programs.
+/// Works with both the nftables and the legacy backend, whichever the host's `iptables` uses.
 struct Firewall: Sendable {
-    /// How long iptables waits for the lock of its legacy kind, which other programs hold for milliseconds.
+    /// How long legacy iptables waits for its lock. Other processes normally hold it for milliseconds.
     private static let lockSeconds = 5
-    /// Another program may change the tables between reading and changing: then a step fails, and no step is done.
+    /// The restore fails without effect if another process changed the tables after they were read, so it is retried.
     private static let attempts = 3
 
     var rules: NodeFirewall
 
-    /// Adds the rules that are missing. Returns whether some were.
+    /// Adds any missing rules and returns whether it changed anything.
     @discardableResult
     func ensure() async throws -> Bool {
         try await apply { rules.changes(from: $0) }
     }
 
-    /// Removes the rules; missing ones are fine.
+    /// Removes the rules, if present.
     func remove() async throws {
         guard try await BlockingThreads.run({ HostPrograms.iptables() }) != nil else { return }
         try await apply { saved in rules.removal(from: saved).map { [.init(text: $0)] } ?? [] }

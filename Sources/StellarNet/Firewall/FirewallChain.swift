@@ -1,17 +1,17 @@
-/// A chain of ours in a table of the firewall: its rules, and those of the built-in chains that lead to it.
+/// A Stellar-owned iptables chain: its rules, and the jumps to it from built-in chains.
 struct FirewallChain: Hashable {
-    /// A rule of a built-in chain that leads to ours.
+    /// A rule in a built-in chain that jumps to this chain.
     struct Jump: Hashable {
         /// Such as `FORWARD`.
         var builtin: String
-        /// What a packet must be like, such as `-i stellar0`; empty for all packets.
+        /// The match, such as `-i stellar0`. Empty matches all packets.
         var condition = ""
         /// The rule's position, from 1; nil for the end.
         var position: Int?
     }
 
     var name: String
-    /// Without a rule the chain is removed.
+    /// The chain's rules. If empty, the chain is removed.
     var rules: [String]
     var jumps: [Jump]
     /// Keeps the jumps after all rules of other programs, including rules that are added later.
@@ -21,7 +21,7 @@ struct FirewallChain: Hashable {
         (jump.condition.isEmpty ? "" : "\(jump.condition) ") + "-j \(name)"
     }
 
-    /// The steps from the table as it is, for `iptables-restore --noflush`; none where it is as it should be.
+    /// Returns the `iptables-restore --noflush` commands that bring `table` up to date, if any.
     func steps(from table: FirewallTables.Table) -> [String] {
         guard !rules.isEmpty else { return Self.removal(of: name, from: table) }
         let present = table.jumps(to: name)
@@ -29,7 +29,7 @@ struct FirewallChain: Hashable {
             Set(present) == Set(jumps.map { "\($0.builtin) \(text($0))" }) && present.count == jumps.count
             && (!staysLast || jumps.allSatisfy { isLast($0, in: table) })
         guard !isReached || table.rules(of: name) != rules else { return [] }
-        // Naming a chain empties it (iptables-restore(8), --noflush), and makes it where it is missing.
+        // Declaring a chain creates or flushes it (iptables-restore(8), --noflush).
         let filled = [":\(name) - [0:0]"] + rules.map { "-A \(name) \($0)" }
         guard !isReached else { return filled }
         return filled + present.map { "-D \($0)" }
@@ -43,7 +43,7 @@ struct FirewallChain: Hashable {
         table.rules(of: jump.builtin).drop { $0 != text(jump) }.allSatisfy { $0.contains("-j STELLAR-") }
     }
 
-    /// The steps that remove a chain and what leads to it; none where it does not exist.
+    /// Returns the commands that remove a chain and the jumps to it, if it exists.
     static func removal(of name: String, from table: FirewallTables.Table) -> [String] {
         guard table.chains.contains(name) else { return [] }
         return table.jumps(to: name).map { "-D \($0)" } + ["-F \(name)", "-X \(name)"]
@@ -51,6 +51,6 @@ struct FirewallChain: Hashable {
 }
 
 extension FirewallTables.Table {
-    /// The rules that lead into the chain, as they are behind `-A`.
+    /// Returns the rules that jump to `chain`, without the leading `-A`.
     fileprivate func jumps(to chain: String) -> [String] { rules.filter { $0.hasSuffix(" -j \(chain)") } }
 }

@@ -3,9 +3,9 @@ import StellarCore
 /// The tables `nat`, `filter` and `mangle`, from the output of `iptables-save`.
 struct FirewallTables: Hashable {
     struct Table: Hashable {
-        /// By chain: what happens to packets that no rule decides on; `-` for chains without a policy.
+        /// The policy of each chain, or `-` for a chain without one.
         var policies: [String: String] = [:]
-        /// All rules in their order, each as it is behind `-A`: the chain, then the rest.
+        /// All rules in order, without the leading `-A`. Each starts with its chain's name.
         var rules: [String] = []
 
         var chains: Set<String> { Set(policies.keys) }
@@ -16,7 +16,7 @@ struct FirewallTables: Hashable {
             return rules.filter { $0.hasPrefix(prefix) }.map { String($0.dropFirst(prefix.count)) }
         }
 
-        /// The position, from 1, of the chain's first rule that refuses every packet; nil where there is none.
+        /// Returns the 1-based position of the chain's first unconditional DROP or REJECT rule, if any.
         func catchAll(of chain: String) -> Int? {
             rules(of: chain).firstIndex { $0.hasPrefix("-j DROP") || $0.hasPrefix("-j REJECT") }.map { $0 + 1 }
         }
@@ -31,7 +31,7 @@ struct FirewallTables: Hashable {
     var filter = Table()
     var mangle = Table()
 
-    /// - Parameter saved: unknown lines, such as comments, are skipped.
+    /// Parses the output of `iptables-save`, skipping comments and other unknown lines.
     init(_ saved: String) {
         var name: Substring = ""
         for line in saved.split(separator: "\n") {

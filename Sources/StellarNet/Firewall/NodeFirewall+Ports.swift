@@ -1,25 +1,25 @@
 import StellarCore
 
-/// The rules for published ports. Connections that exist stay as they are when the rules change: the kernel applies table
-/// `nat` to the first packet of each alone.
+/// The rules for published ports. Changing them does not affect established connections, because the kernel applies the
+/// `nat` table only to a connection's first packet.
 ///
-/// Packets to an address of this host, also from this host itself, go to a container. The gateway's address is left out, as the
-/// nameserver is there:
+/// Packets to any address of this host, including packets from the host itself, are forwarded to a container. The
+/// gateway address is excluded because the nameserver listens there:
 ///
 ///     -A PREROUTING ! -d 172.16.0.1/32 -m addrtype --dst-type LOCAL -j STELLAR-stellar0-pub
 ///     -A OUTPUT ! -d 172.16.0.1/32 -m addrtype --dst-type LOCAL -j STELLAR-stellar0-pub
 ///     -A STELLAR-stellar0-pub -p tcp -m tcp --dport 8080 -j DNAT --to-destination 172.16.0.2:80
 ///
-/// The response must come back through this host. So a container on another node sees the gateway instead of the client, as
-/// does one that is called from 127.0.0.1 or from its own node's containers:
+/// Replies must return through this host. A container therefore sees the gateway as the source if it runs on another
+/// node, or if the client is 127.0.0.1 or a container on the same node:
 ///
 ///     -A POSTROUTING -m conntrack --ctstate DNAT -j STELLAR-stellar0-src
 ///     -A STELLAR-stellar0-src -s 127.0.0.0/8 -d 172.16.0.0/22 -j SNAT --to-source 172.16.0.1
 ///     -A STELLAR-stellar0-src ! -s 172.16.0.0/22 -d 172.16.4.0/22 -j SNAT --to-source 172.16.0.1
 ///
-/// For 127.0.0.1 the kernel has to accept its packets on the interfaces that lead to containers (`route_localnet`,
-/// ip-sysctl.rst). That would open what the host serves on 127.0.0.1 to containers and neighbours, which table `mangle` prevents
-/// (as CVE-2020-8558 had it):
+/// Connections from 127.0.0.1 need `route_localnet` (ip-sysctl.rst) on the interfaces that lead to containers. That
+/// would expose the host's loopback services to containers and neighbours (CVE-2020-8558), so the `mangle` table drops
+/// such packets:
 ///
 ///     -A PREROUTING -d 127.0.0.0/8 ! -i lo -j STELLAR-stellar0-lo
 ///     -A STELLAR-stellar0-lo -j DROP
@@ -28,13 +28,14 @@ extension NodeFirewall {
 
     private var hasPorts: Bool { forwards?.isEmpty == false }
 
-    /// The subnets of containers on other nodes: not those of people's own routes.
+    /// The container subnets of other nodes, excluding the targets of user-defined routes.
     var remoteSubnets: [IPv4Subnet] { IPv4Subnet.merged(reachable.filter { network.contains($0) && $0 != subnet }) }
 
-    /// For a container that calls a port of its own host: the response would reach it from another address.
+    /// Masquerades a container's connections to its own node's published ports. Otherwise the reply would come from an
+    /// unexpected address.
     var hairpin: [String] { hasPorts ? ["-d \(subnet) -m conntrack --ctstate DNAT -j MASQUERADE"] : [] }
 
-    /// For a host that forwards only what a rule allows.
+    /// Accepts published-port traffic on a host that drops forwarded packets by default.
     var forwardedPorts: [String] {
         guard hasPorts else { return [] }
         return ([subnet] + remoteSubnets).flatMap { subnet in

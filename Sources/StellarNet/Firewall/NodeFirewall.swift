@@ -1,25 +1,24 @@
 import StellarCore
 
-/// The node's rules in the host's firewall: one set for all its containers.
+/// The host firewall rules that all of a node's containers share.
 ///
-/// Table `nat` masquerades packets that leave for other networks. Packets to the subnets of nodes, and to those that people
-/// added routes to, keep their source, so that a container sees the address of the other container; so does multicast (RFC
-/// 5771). What else is in the cluster's network may be a host's, such as Docker's bridge or a cloud's default network:
+/// The `nat` table masquerades traffic to external networks. Traffic to node subnets, to the targets of user-defined
+/// routes and to multicast addresses (RFC 5771) keeps its source, so containers see each other's real addresses. The
+/// rest of the cluster network is masqueraded too, because it may be in use by Docker's bridge or a cloud network:
 ///
 ///     -A POSTROUTING -s 172.16.0.0/22 -j STELLAR-stellar0
 ///     -A STELLAR-stellar0 -d 172.16.0.0/21 -j ACCEPT
 ///     -A STELLAR-stellar0 -d 224.0.0.0/4 -j ACCEPT
 ///     -A STELLAR-stellar0 -j MASQUERADE
 ///
-/// Table `mangle` keeps TCP connections within the smallest packet on their way (RFC 879), also where a firewall drops the
-/// messages that would say it:
+/// The `mangle` table clamps the TCP MSS to the path MTU (RFC 879), which works even if a firewall drops ICMP:
 ///
 ///     -A FORWARD -j STELLAR-stellar0
 ///     -A STELLAR-stellar0 -i stellar0 -p tcp -m tcp --tcp-flags SYN,RST SYN -j TCPMSS --clamp-mss-to-pmtu
 ///     -A STELLAR-stellar0 -o stellar0 -p tcp -m tcp --tcp-flags SYN,RST SYN -j TCPMSS --clamp-mss-to-pmtu
 ///
-/// Where the host forwards nothing unless a rule allows it (Docker sets such a policy), table `filter` allows the containers'
-/// packets and their responses. Packets that the host forbids by a rule of its own stay forbidden, as ours come behind those.
+/// If the host drops forwarded packets by default, as it does with Docker installed, the `filter` table accepts
+/// container traffic and its replies. These rules come last, so the host's explicit DROP and REJECT rules still apply:
 ///
 ///     -A FORWARD -j STELLAR-stellar0
 ///     -A STELLAR-stellar0 -i stellar0 -j ACCEPT
@@ -30,16 +29,16 @@ import StellarCore
 /// `ServiceForward.swift`.
 ///
 /// ## Design
-/// The bridge's name is in the chain's name, so two daemons on one host have rules of their own. It is a pure function from the
-/// output of `iptables-save` to the input of `iptables-restore --noflush`: a table changes in one step or not at all. The jump
-/// comes first in `POSTROUTING`, as a rule of the host that masquerades everything would hide the containers' addresses.
+/// This type is a pure function from the output of `iptables-save` to the input of `iptables-restore --noflush`, so
+/// each table changes atomically. Chain names include the bridge name, so two daemons can share a host. The jump comes
+/// first in `POSTROUTING`, because a catch-all masquerade rule on the host would otherwise hide container addresses.
 struct NodeFirewall: Sendable, Hashable {
     var bridge: String
-    /// The node's part of the network.
+    /// The node's subnet.
     var subnet: IPv4Subnet
     /// The cluster's network.
     var network: IPv4Subnet
-    /// The subnets that are reached without masquerade, beside ``subnet``.
+    /// The subnets other than ``subnet`` that containers reach without masquerading.
     var reachable: [IPv4Subnet] = []
     var guards = NodeGuards()
     /// The published ports; nil leaves their rules as they are.
@@ -51,15 +50,15 @@ struct NodeFirewall: Sendable, Hashable {
     /// The subnets of nodes whose machines are down.
     var unreachable: [IPv4Subnet] = []
 
-    /// One change of a table.
+    /// One invocation of `iptables-restore`.
     struct Change: Sendable, Hashable {
-        /// For `iptables-restore --noflush`.
+        /// The input for `iptables-restore --noflush`.
         var text: String
-        /// Whether containers can do without: not every kernel has the module.
+        /// Whether a failure is tolerated, because some kernels lack the required module.
         var isOptional = false
     }
 
-    /// Within the 28 characters that iptables takes: the interface's name has at most 15.
+    /// The main chain's name. It fits the iptables limit of 28 characters, because an interface name has at most 15.
     var chain: String { "STELLAR-\(bridge)" }
 
     private static let multicast = "224.0.0.0/4"
@@ -81,7 +80,7 @@ struct NodeFirewall: Sendable, Hashable {
         ["-i", "-o"].map { "\($0) \(bridge) -p tcp -m tcp --tcp-flags SYN,RST SYN -j TCPMSS --clamp-mss-to-pmtu" }
     }
 
-    /// The changes from the present rules to the wanted ones; none where they are equal.
+    /// Returns the changes that turn the current rules into the desired ones.
     func changes(from saved: FirewallTables) -> [Change] {
         let unserved = services.map { [unservedChain($0)] } ?? []
         let filters = portGuards + [dnsChain, forwardChain, unreachableChain] + unserved
@@ -90,7 +89,7 @@ struct NodeFirewall: Sendable, Hashable {
         let mangle = sizes.steps(from: saved.mangle)
         let drops = ([sourceGuard] + (forwards == nil ? [] : [loopbackGuard])).flatMap { $0.steps(from: saved.mangle) }
         var changes: [Change] = []
-        // Before the rules that need them.
+        // Install these before the rules that depend on them.
         if !drops.isEmpty { changes.append(Change(text: Self.section("mangle", drops))) }
         if let change = change(from: saved) { changes.append(Change(text: change)) }
         if !ports.isEmpty { changes.append(Change(text: Self.section("filter", ports))) }
@@ -98,7 +97,7 @@ struct NodeFirewall: Sendable, Hashable {
         return changes
     }
 
-    /// The steps that containers need; nil where there are none.
+    /// Returns the required changes as `iptables-restore` input, or nil if there are none.
     func change(from saved: FirewallTables) -> String? {
         var sections: [String] = []
         let leaving = FirewallChain.Jump(builtin: "POSTROUTING", condition: "-s \(subnet)", position: 1)
@@ -115,7 +114,7 @@ struct NodeFirewall: Sendable, Hashable {
         return sections.isEmpty ? nil : sections.joined()
     }
 
-    /// The steps that remove all rules; nil where there are none.
+    /// Returns the `iptables-restore` input that removes all rules, or nil if there are none.
     func removal(from saved: FirewallTables) -> String? {
         let names =
             [""]

@@ -1,9 +1,9 @@
 package import StellarCore
 
-/// What the firewall refuses, so that containers stay out of the daemons, and strangers out of the overlay.
+/// Firewall settings that keep containers away from the daemons, and outside hosts out of the overlay.
 ///
-/// Containers cannot use the API and the gossip of nodes, of this host and of others. Those of other nodes reach this host at its
-/// gateway's address, too:
+/// Containers cannot reach the API or gossip ports of any node. This includes containers on other nodes that connect to
+/// this node's gateway address:
 ///
 ///     -A INPUT -i stellar0 -j STELLAR-stellar0-own
 ///     -A INPUT -s 172.16.4.0/22 -j STELLAR-stellar0-own
@@ -11,7 +11,7 @@ package import StellarCore
 ///     -A FORWARD -i stellar0 -m conntrack --ctstate NEW -j STELLAR-stellar0-api
 ///     -A STELLAR-stellar0-api -d 10.0.0.2/32 -p tcp -m tcp --dport 9000 -j REJECT --reject-with tcp-reset
 ///
-/// With an encrypted overlay, table `mangle` drops what a neighbour sends in clear in the name of a container:
+/// With an encrypted overlay, the `mangle` table drops unencrypted packets that have a container's source address:
 ///
 ///     -A PREROUTING -j STELLAR-stellar0-wg
 ///     -A STELLAR-stellar0-wg -i wg-+ -j RETURN
@@ -19,13 +19,14 @@ package import StellarCore
 package struct NodeGuards: Sendable, Hashable {
     /// The ports of this host that containers may not use; nil allows all.
     package var own: GuardedHost?
-    /// Those of the other nodes.
+    /// The blocked ports of the other nodes.
     package var others: [GuardedHost]
-    /// The subnets of the other nodes, whether routes lead there or not.
+    /// The subnets of the other nodes, including those without a route.
     package var otherSubnets: [IPv4Subnet]
-    /// The networks of this host in the cluster's network. Another node may have claimed one, and hosts there are no containers.
+    /// The host's own networks inside the cluster network. Their hosts are not containers, even if another node claimed
+    /// the range.
     package var foreign: [ForeignNetwork]
-    /// Whether packets of other nodes' containers come through WireGuard alone.
+    /// Whether traffic from containers on other nodes must arrive through WireGuard.
     package var isEncrypted: Bool
     /// The UDP port of the VXLAN overlay. A container that reached it could send packets with any source address.
     package var vxlanPort: UInt16?
@@ -44,7 +45,7 @@ package struct NodeGuards: Sendable, Hashable {
     }
 }
 
-/// Each jump is first in its chain: a rule of the host that accepts a port would come before it otherwise.
+/// Each jump comes first in its chain, so that the host's own ACCEPT rules cannot bypass it.
 extension NodeFirewall {
     private var exceptions: [String] {
         guards.foreign.filter { network in guards.otherSubnets.contains { $0.overlaps(network.subnet) } }.map {
@@ -78,7 +79,7 @@ extension NodeFirewall {
     }
 
     var sourceGuard: FirewallChain {
-        // Another daemon of this host has a tunnel of its own.
+        // `wg-+` also matches the tunnel of another daemon on this host.
         let trusted = ["wg-+", bridge, "lo"].map { "-i \($0) -j RETURN" } + exceptions
         let forged = IPv4Subnet.merged(guards.otherSubnets + [subnet]).map { "-s \($0) -j DROP" }
         return FirewallChain(

@@ -1,11 +1,11 @@
 package import StellarCore
 
-/// A published port on this node, with the containers that it leads to.
+/// A published port on this node, and the containers that it forwards to.
 package struct PortForward: Sendable, Hashable {
     package var port: PublishedPort
-    /// The addresses of the containers, which take turns.
+    /// The containers' addresses. New connections are distributed round-robin.
     package var targets: [IPv4Address]
-    /// The first port of those containers that listen elsewhere than ``port`` says, during a rollout.
+    /// The first container port of each target that differs from ``port``, as can happen during a rolling update.
     package var otherPorts: [IPv4Address: UInt16] = [:]
 
     package init(_ port: PublishedPort, to targets: [IPv4Address]) {
@@ -22,7 +22,7 @@ package struct PortForward: Sendable, Hashable {
         remaining > 1 ? "-m statistic --mode nth --every \(remaining) --packet 0 " : ""
     }
 
-    /// The rules that lead to the containers.
+    /// The DNAT rules that forward to the containers.
     var rules: [String] {
         let isMoved = port.containerPort != port.ports.lowerBound || !otherPorts.isEmpty
         let ranges = isMoved ? port.ports.map { $0...$0 } : [port.ports]
@@ -31,7 +31,7 @@ package struct PortForward: Sendable, Hashable {
             let numbers = isOne ? "\(range.lowerBound)" : "\(range.lowerBound):\(range.upperBound)"
             let match = place + "-p \(port.transport) -m \(port.transport) --dport \(numbers) "
             return targets.enumerated().map { index, target in
-                // Without a port the packet keeps its own.
+                // Without an explicit port, DNAT keeps the original destination port.
                 let container = isOne ? ":\(otherPorts[target, default: port.containerPort] + UInt16(offset))" : ""
                 let turn = Self.turn(among: targets.count - index)
                 return match + turn + "-j DNAT --to-destination \(target)\(container)"

@@ -2,20 +2,20 @@ import CStellarLinux
 import Glibc
 import StellarCore
 
-/// The UDP flows that the kernel would go on sending the old way after published ports have changed.
+/// The UDP conntrack entries that become stale when published ports change.
 ///
-/// It translates all packets of a flow as it did the first (linux/net/netfilter/nf_nat_core.c), and a client that sends often
-/// keeps its flow for ever: to a container that is gone, or past the one that there is now. TCP connections end by
-/// themselves.
+/// The kernel translates every packet of a flow the same way as the first (linux/net/netfilter/nf_nat_core.c). A busy
+/// client keeps its flow alive indefinitely, so it would keep sending to a removed container or never reach a new one.
+/// TCP connections close on their own.
 struct StaleFlows: Hashable {
     /// The published ports.
     var ports: [ClosedRange<UInt16>]
-    /// The containers that they no longer lead to.
+    /// The addresses of containers that the ports no longer forward to.
     var gone: Set<IPv4Address>
-    /// The host's own addresses count as gone: a flow that came before its port was published ends at the host.
+    /// Whether flows to the host itself are stale, which is the case if they started before the port was published.
     var includesHost: Bool
 
-    /// nil where no flow can be stale.
+    /// Returns nil if the change leaves no stale flows.
     init?(from before: [PortForward], to after: [PortForward]) {
         let old = before.filter { $0.port.transport == .udp }
         let new = after.filter { $0.port.transport == .udp }
@@ -35,7 +35,7 @@ struct StaleFlows: Hashable {
         guard !gone.isEmpty else { return nil }
     }
 
-    /// Has the kernel forget them, so that it looks at the rules again; blocks.
+    /// Deletes the conntrack entries, so that the kernel evaluates the rules again. Blocks.
     func end() throws {
         var session = NetlinkSession(try KernelNetlinkSocket(protocol: NETLINK_NETFILTER))
         var gone = gone
@@ -49,13 +49,13 @@ struct StaleFlows: Hashable {
             else { continue }
             var request = ConnectionTracking.request(.delete)
             request.attribute(ConnectionTracking.original, tuples.original)
-            // It may have ended meanwhile.
+            // The entry may have expired in the meantime.
             try? session.execute(request, "end a connection")
         }
     }
 }
 
-/// The kernel's table of connections, over netlink (linux/netfilter/nfnetlink_conntrack.h).
+/// Netlink access to the kernel's conntrack table (linux/netfilter/nfnetlink_conntrack.h).
 enum ConnectionTracking {
     /// `enum cntl_msg_types`.
     enum Message: Int {
@@ -79,7 +79,7 @@ enum ConnectionTracking {
         return request
     }
 
-    /// One flow, as far as it matters here.
+    /// The relevant fields of a conntrack entry.
     struct Flow: Hashable {
         var isUDP: Bool
         /// The port that the client sent to.
@@ -89,7 +89,7 @@ enum ConnectionTracking {
         /// The encoded tuple that names the flow.
         var original: [UInt8]
 
-        /// - Parameter payload: of a message, with its `struct nfgenmsg`. nil for a flow without ports.
+        /// Parses a message payload, including its `struct nfgenmsg`. Returns nil for a flow without ports.
         init?(_ payload: ArraySlice<UInt8>) throws(NetlinkFormatError) {
             let attributes = try NetlinkParser.attributes(in: payload.dropFirst(4))
             guard let original = attributes[1], let reply = attributes[ConnectionTracking.reply],

@@ -2,11 +2,11 @@ import Glibc
 import NIOPosix
 import Synchronization
 
-/// Runs all ``HTTPExchange``s side by side on one thread. An idle thread sleeps.
+/// Runs all ``HTTPExchange``s concurrently on one thread, which sleeps while idle.
 final class ExchangeThread: Sendable {
     static let shared = ExchangeThread()
 
-    /// While exchanges wait, new ones and time-outs are noticed within so many milliseconds.
+    /// The poll interval in milliseconds, which bounds the delay in noticing new exchanges and timeouts.
     private static let period: Int32 = 10
 
     private let thread = NIOThreadPool(numberOfThreads: 1)
@@ -36,7 +36,7 @@ final class ExchangeThread: Sendable {
             for index in new.indices { new[index].start() }
             open += new
             var interests = open.map(\.interest)
-            // More may have come meanwhile.
+            // Do not block after taking new exchanges, because more may be queued.
             poll(&interests, nfds_t(open.count), new.isEmpty ? Self.period : 0)
             for index in open.indices where interests[index].revents != 0 && !open[index].isOver {
                 open[index].advance()

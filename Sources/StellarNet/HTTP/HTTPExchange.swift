@@ -1,16 +1,16 @@
 import Glibc
 package import NIOCore
 
-/// One request of HTTP/1 over a connection of its own, for programs beside the daemon and for the checks of replicas.
+/// A single HTTP/1 request on its own connection, used for health checks and for the daemon's helper processes.
 ///
-/// It uses a bare socket: a channel of NIO costs as much as the kernel's work for the whole connection.
+/// Uses a raw socket, because setting up a NIO channel costs as much as the kernel's work for the whole connection.
 package struct HTTPExchange: Sendable {
     /// - Parameters:
-    ///   - request: the whole request, which asks the server to close the connection.
-    ///   - limit: the most bytes of the response that are read; the rest is cut off.
-    ///   - timeout: for everything, from the connection on.
-    ///   - isEnough: whether what has arrived so far will do; nil waits for the end.
-    /// - Throws: `IOError` if there is no connection; ``NoHTTPResponse`` if the server sends no HTTP response in time.
+    ///   - request: The complete request. It must ask the server to close the connection.
+    ///   - limit: The maximum number of response bytes to read. The rest is discarded.
+    ///   - timeout: The timeout for the whole exchange, including connecting.
+    ///   - isEnough: Returns true if the partial response is sufficient. Pass nil to read to the end.
+    /// - Throws: `IOError` if the connection fails, or ``NoHTTPResponse`` if no HTTP response arrives in time.
     package static func response(
         to request: String,
         at address: SocketAddress,
@@ -42,22 +42,22 @@ package struct HTTPExchange: Sendable {
     let caller: CheckedContinuation<HTTPResponse, any Error>
     private(set) var descriptor: Int32 = -1
     private(set) var received: [UInt8] = []
-    /// Why there is no connection, if the request was not sent.
+    /// The `errno` to report if the request was not sent.
     private(set) var failure = ETIMEDOUT
     private(set) var isOver = false
 
-    /// What it waits for.
+    /// The poll events to wait for.
     var interest: pollfd { pollfd(fd: descriptor, events: Int16(unsent.isEmpty ? POLLIN : POLLOUT), revents: 0) }
 
     mutating func start() {
         let kind = SOCK_STREAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue
         descriptor = socket(address.protocol.rawValue, Int32(kind), 0)
         guard descriptor >= 0 else { return fail(errno) }
-        // The last packet of the handshake then has the request (tcp(7)).
+        // Delay the handshake's final ACK, so that it is sent together with the request (tcp(7)).
         var off: Int32 = 0
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_QUICKACK, &off, socklen_t(MemoryLayout<Int32>.size))
         let error = address.withSockAddr { connect(descriptor, $0, socklen_t($1)) == 0 ? 0 : errno }
-        // On this host, the handshake is over by now.
+        // For a local peer, the handshake has already completed.
         if error == 0 || error == EINPROGRESS { advance() } else { fail(error) }
     }
 
@@ -80,7 +80,7 @@ package struct HTTPExchange: Sendable {
 
     private mutating func fail(_ error: Int32) { (failure, isOver) = (error, true) }
 
-    /// Closes the connection, and gives the caller what has arrived.
+    /// Closes the connection and passes the received bytes to the caller.
     func finish() {
         if descriptor >= 0 { close(descriptor) }
         guard unsent.isEmpty else { return caller.resume(throwing: IOError(errnoCode: failure, reason: "connect")) }
@@ -89,5 +89,5 @@ package struct HTTPExchange: Sendable {
     }
 }
 
-/// What arrived is no response, or nothing did in time.
+/// The server sent an invalid HTTP response, or did not respond in time.
 package struct NoHTTPResponse: Error {}

@@ -1,11 +1,11 @@
-/// A response of HTTP/1, as far as it has arrived (RFC 9112).
+/// An HTTP/1 response, whose body may be incomplete (RFC 9112).
 package struct HTTPResponse: Sendable, Hashable {
-    /// 200 to 599.
+    /// The status code, from 200 to 599.
     package var status: Int
-    /// Without the framing of chunks.
+    /// The body, with chunked encoding removed.
     package var body: [UInt8]
 
-    /// - Parameter bytes: from the status line on; nil until the head is complete, and for anything but HTTP/1.
+    /// Parses a response. Returns nil if the headers are incomplete or the bytes are not HTTP/1.
     package init?(_ bytes: [UInt8]) {
         var rest = bytes[...]
         while rest.starts(with: "HTTP/1.".utf8), let end = rest.range(ofText: "\r\n\r\n") {
@@ -15,7 +15,7 @@ package struct HTTPResponse: Sendable, Hashable {
             guard words.count > 1, let status = Int(String(decoding: words[1], as: UTF8.self)),
                 (100...599).contains(status)
             else { return nil }
-            // What a server sends before its response, such as 103 (Early Hints).
+            // Skip interim responses, such as 103 (Early Hints).
             if status < 200 { continue }
             let isChunked = lines.dropFirst().contains { line in
                 let lower = line.lazy.map { $0 | 0x20 }
@@ -29,7 +29,7 @@ package struct HTTPResponse: Sendable, Hashable {
         return nil
     }
 
-    /// Whether the body has a text.
+    /// Whether the body contains `text`.
     package func contains(_ text: String) -> Bool { text.isEmpty || body[...].range(ofText: text) != nil }
 
     /// The content of the chunks, up to the first that is incomplete or malformed.

@@ -6,9 +6,9 @@ package enum AddressPoolError: Error, Sendable, Hashable, CustomStringConvertibl
     case exhausted(IPv4Subnet)
     /// The subnet has no room for any container.
     case tooSmall(IPv4Subnet)
-    /// The address is not one that containers of this subnet may have.
+    /// The address is outside the subnet's container range.
     case outside(IPv4Address, IPv4Subnet)
-    /// The address is held by another id.
+    /// The address is allocated to another ID.
     case taken(IPv4Address, by: String)
 
     package var description: String {
@@ -18,20 +18,20 @@ package enum AddressPoolError: Error, Sendable, Hashable, CustomStringConvertibl
         case .tooSmall(let subnet):
             "\(subnet) has no addresses for containers; a node's subnet must be /29 or larger"
         case .outside(let address, let subnet):
-            "\(address) is not an address for containers in \(subnet)"
+            "\(address) is not a valid container address in \(subnet)"
         case .taken(let address, let holder):
-            "\(address) is already held by \(holder)"
+            "\(address) is already allocated to \(holder)"
         }
     }
 }
 
-/// Gives the addresses of one node's subnet to container ids.
+/// Allocates IP addresses from a node's subnet to container IDs.
 ///
 /// ## Design
-/// A pure value: the daemon stores allocations and reads them back with ``reserve(_:for:)``. All addresses but network, gateway
-/// and broadcast are allocated. First those never used, lowest first; then the one that was freed longest ago, so that a
-/// peer's stale ARP entry, DNS response or connection has the most time to expire. An id that holds an address gets the same
-/// one again.
+/// This is a pure value: the daemon stores allocations and restores them with ``reserve(_:for:)``. Every address except
+/// the network, gateway and broadcast addresses can be allocated. Unused addresses go first, in ascending order. After
+/// that, the least recently freed address is reused, which gives stale ARP entries, DNS responses and connections the
+/// most time to expire. Allocating for the same ID again returns the same address.
 package struct AddressPool: Sendable, Hashable, Codable {
     /// The node's subnet.
     package let subnet: IPv4Subnet
@@ -51,7 +51,7 @@ package struct AddressPool: Sendable, Hashable, Codable {
         freed = []
     }
 
-    /// The address that the id holds, or else a free one, which it then holds.
+    /// Returns the address allocated to `id`, allocating one if necessary.
     package mutating func allocate(_ id: String) throws(AddressPoolError) -> IPv4Address {
         if let held = byID[id] { return held }
         guard let range = subnet.containerAddresses else { throw .tooSmall(subnet) }
@@ -88,7 +88,7 @@ package struct AddressPool: Sendable, Hashable, Codable {
         return nil
     }
 
-    /// Records that `id` holds `address`: reads back what is stored, in any order. The same pair again is fine.
+    /// Restores a stored allocation. Allocations can be restored in any order, and more than once.
     package mutating func reserve(_ address: IPv4Address, for id: String) throws(AddressPoolError) {
         guard let range = subnet.containerAddresses, range.contains(address) else { throw .outside(address, subnet) }
         if let holder = byAddress[address] {
@@ -100,12 +100,12 @@ package struct AddressPool: Sendable, Hashable, Codable {
         hold(address, id)
     }
 
-    /// Frees the address of `id` and returns it; nil when it held none.
+    /// Frees and returns the address allocated to `id`, if any.
     @discardableResult
     package mutating func release(_ id: String) -> IPv4Address? {
         guard let address = byID.removeValue(forKey: id) else { return nil }
         byAddress[address] = nil
-        // Above `next` it was reserved, and `allocate` comes to it in order.
+        // An address at or above `next` was reserved out of order, and `allocate` will reach it anyway.
         if next.map({ address < $0 }) ?? true { freed.append(address) }
         return address
     }
@@ -115,7 +115,7 @@ package struct AddressPool: Sendable, Hashable, Codable {
         byID[id]
     }
 
-    /// The ids and their addresses, in the order of addresses.
+    /// All allocations, sorted by address.
     package var allocations: [(id: String, address: IPv4Address)] {
         byID.map { (id: $0.key, address: $0.value) }.sorted { $0.address < $1.address }
     }
@@ -131,7 +131,7 @@ package struct AddressPool: Sendable, Hashable, Codable {
         case subnet, allocations, next, freed
     }
 
-    /// Decodes the stored form; refuses a contradictory one.
+    /// Decodes a stored pool. Throws if it is inconsistent.
     package init(from decoder: any Decoder) throws {
         let container = try decoder.container(keyedBy: CodingKeys.self)
         self.init(subnet: try container.decode(IPv4Subnet.self, forKey: .subnet))
@@ -148,7 +148,6 @@ package struct AddressPool: Sendable, Hashable, Codable {
         }
     }
 
-    /// Encodes the stored form.
     package func encode(to encoder: any Encoder) throws {
         var container = encoder.container(keyedBy: CodingKeys.self)
         try container.encode(subnet, forKey: .subnet)

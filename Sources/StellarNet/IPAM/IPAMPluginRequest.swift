@@ -18,7 +18,7 @@ package struct IPAMPluginFailure: Error, Hashable {
         self.details = details
     }
 
-    /// One line of JSON.
+    /// The error as one line of JSON.
     package var text: String {
         struct Document: Encodable {
             var code: Int
@@ -36,7 +36,7 @@ package struct IPAMPluginFailure: Error, Hashable {
 
 /// A command for `stellar-cni-ipam`, from its environment and standard input (CNI specification).
 package enum IPAMPluginRequest: Hashable {
-    /// No `CNI_COMMAND`: the program was started by hand.
+    /// `CNI_COMMAND` is not set, so a user ran the binary directly.
     case describe
     case version
     case add(Target)
@@ -52,13 +52,13 @@ package enum IPAMPluginRequest: Hashable {
         package var peerAddress: String
         /// The daemon's unix socket, preferred to `peerAddress`.
         package var socket: String?
-        /// How `peerAddress` is secured.
+        /// The TLS settings for `peerAddress`.
         package var tls = TLS()
         /// For CHECK: the addresses in the result of ADD; nil without a result.
         package var previous: [IPv4Address]?
     }
 
-    /// The files of sctl's options with these names; without any, the connection is plaintext.
+    /// The TLS files, named after the equivalent `sctl` options. If none is set, the connection is plaintext.
     package struct TLS: Hashable, Decodable {
         package var cert: String?
         package var key: String?
@@ -74,8 +74,8 @@ package enum IPAMPluginRequest: Hashable {
     package static let program = CNIConfiguration.ipamPlugin
 
     /// - Parameters:
-    ///   - environment: the process's variables.
-    ///   - input: reads standard input; called only where it is needed.
+    ///   - environment: The process's environment variables.
+    ///   - input: Reads standard input. Called only for commands that need it.
     package static func parse(
         environment: [String: String],
         input: () throws -> [UInt8]
@@ -119,7 +119,7 @@ package enum IPAMPluginRequest: Hashable {
                 node_name = try values.decodeIfPresent(String.self, forKey: .node_name)
                 peer_addr = try values.decodeIfPresent(String.self, forKey: .peer_addr)
                 socket = try values.decodeIfPresent(String.self, forKey: .socket)
-                // Its members are beside the others.
+                // The TLS keys are in the same JSON object as the other keys.
                 tls = try TLS(from: decoder)
             }
         }
@@ -146,7 +146,7 @@ package enum IPAMPluginRequest: Hashable {
             let what = input.isEmpty ? "nothing" : "\(input.count) bytes"
             throw IPAMPluginFailure("cannot decode the network configuration on standard input (\(what)): \(error)")
         }
-        // The first version of the specification had no such member.
+        // CNI 0.1.0 had no `cniVersion` field.
         let named = document.cniVersion.flatMap { $0.isEmpty ? nil : $0 } ?? CNIVersion.v0_1_0.rawValue
         guard let version = CNIVersion(rawValue: named) else {
             let supported = CNIVersion.allCases.map { "\"\($0.rawValue)\"" }.joined(separator: " ")

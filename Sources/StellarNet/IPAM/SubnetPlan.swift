@@ -4,8 +4,8 @@ package import StellarCore
 package enum SubnetPlan {
     /// The lowest of the 1024 node subnets of `network` that overlaps none of `taken`.
     ///
-    /// - Parameter skipped: How many free subnets to leave to other nodes; the last free one is never left.
-    /// - Throws: ``NetworkError`` `invalidArgument` when the network is too small to be cut up, `resourceExhausted` when
+    /// - Parameter skipped: The number of free subnets to leave for other nodes. The last free subnet is never skipped.
+    /// - Throws: ``NetworkError`` `invalidArgument` if the network is too small to divide, or `resourceExhausted` if
     ///   every subnet is taken.
     package static func lowestFree(
         of network: IPv4Subnet,
@@ -32,8 +32,8 @@ package enum SubnetPlan {
         if let last { return last }
         throw NetworkError(
             .resourceExhausted,
-            "no available subnets in network configuration: all \(subnets.count) of \(network) belong to nodes; "
-                + "release those of nodes that do not come back (sctl cluster forget NODE), or configure a larger Subnet"
+            "no available subnets in network configuration: all \(subnets.count) subnets of \(network) are in use; "
+                + "free the subnets of retired nodes (sctl cluster forget NODE), or configure a larger Subnet"
         )
     }
 }

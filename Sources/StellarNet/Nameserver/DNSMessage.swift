@@ -13,11 +13,10 @@ struct DNSType: Hashable, Sendable {
     static let srv = DNSType(rawValue: 33)
     static let opt = DNSType(rawValue: 41)
     static let any = DNSType(rawValue: 255)
-    /// Which authorities may issue certificates (RFC 8659).
+    /// The certificate authorities that may issue certificates for a name (RFC 8659).
     static let caa = DNSType(rawValue: 257)
 
-    /// Whether it is an instruction and not a record type: 128 to 254, such as zone transfers and mailboxes (RFC 6895,
-    /// section 3.1).
+    /// Whether this is a query or meta type (128 to 254), such as a zone transfer (RFC 6895, section 3.1).
     var isInstruction: Bool {
         (128...254).contains(rawValue)
     }
@@ -33,7 +32,7 @@ struct DNSResponseCode: Hashable, Sendable {
     static let noSuchName = DNSResponseCode(rawValue: 3)
     static let notImplemented = DNSResponseCode(rawValue: 4)
     static let refused = DNSResponseCode(rawValue: 5)
-    /// Above 15: its upper bits travel in the OPT record.
+    /// An extended code. Its upper bits are carried in the OPT record.
     static let badVersion = DNSResponseCode(rawValue: 16)
 }
 
@@ -54,7 +53,7 @@ struct DNSHeader: Hashable, Sendable {
     static let truncated: UInt16 = 0x0200
     static let recursionDesired: UInt16 = 0x0100
     static let recursionAvailable: UInt16 = 0x0080
-    /// AD and CD: the client understands, or checks, signatures (RFC 4035, section 3.2).
+    /// The DNSSEC flags AD and CD (RFC 4035, section 3.2).
     static let signatureFlags: UInt16 = 0x0030
     static let opcodeMask: UInt16 = 0x7800
     static let codeMask: UInt16 = 0x000f
@@ -79,7 +78,7 @@ struct DNSQuestion: Hashable, Sendable {
     static let internet: UInt16 = 1
     static let anyClass: UInt16 = 255
 
-    /// As the client wrote it: its case comes back in the response.
+    /// The name in its original case, which the response must preserve.
     var name: DNSName
     var type: DNSType
     var classNumber: UInt16
@@ -97,13 +96,13 @@ struct DNSQuestion: Hashable, Sendable {
     }
 }
 
-/// A record of a message, its data raw: names in it may be compressed.
+/// A resource record with unparsed data, which may contain compressed names.
 struct DNSResourceRecord: Hashable, Sendable {
     var name: DNSName
     var type: DNSType
-    /// For OPT the sender's largest datagram (RFC 6891, section 6.1.2).
+    /// The class. For OPT, the sender's maximum UDP payload size (RFC 6891, section 6.1.2).
     var classNumber: UInt16
-    /// For OPT extended code, version and flags (section 6.1.3).
+    /// The TTL. For OPT, the extended response code, version and flags (section 6.1.3).
     var timeToLive: UInt32
     /// The position of the data in the message.
     var data: Range<Int>
@@ -118,7 +117,7 @@ struct DNSResourceRecord: Hashable, Sendable {
     }
 }
 
-/// A whole message, read to its end.
+/// A fully parsed DNS message.
 struct DNSMessage: Hashable, Sendable {
     var header: DNSHeader
     var questions: [DNSQuestion] = []
@@ -127,7 +126,7 @@ struct DNSMessage: Hashable, Sendable {
     var additionals: [DNSResourceRecord] = []
     let bytes: [UInt8]
 
-    /// Reading ends where the bytes do, whatever the counts in the header are: the message's size bounds memory.
+    /// Parses a message. Memory use is bounded by the message's size, not by the counts in its header.
     init(_ bytes: [UInt8]) throws(DNSFormatError) {
         self.bytes = bytes
         var reader = DNSReader(bytes)
@@ -138,7 +137,7 @@ struct DNSMessage: Hashable, Sendable {
         for _ in 0..<header.additionalCount { additionals.append(try DNSResourceRecord(&reader)) }
     }
 
-    /// The data of a record with the name in it (CNAME, PTR, NS, MX, SRV) uncompressed, for use in another message.
+    /// Returns a record's data with its name (CNAME, PTR, NS, MX, SRV) decompressed, for use in another message.
     func expandedData(of record: DNSResourceRecord) throws(DNSFormatError) -> [UInt8] {
         let prefix: Int
         switch record.type {

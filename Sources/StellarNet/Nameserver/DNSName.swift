@@ -1,6 +1,6 @@
-/// A domain name in its wire form (RFC 1035, section 3.1): labels with their lengths, ended by the empty label.
+/// A DNS name in wire format (RFC 1035, section 3.1): length-prefixed labels, terminated by an empty label.
 ///
-/// Names compare byte by byte; use ``lowercased`` where case must not matter (RFC 4343).
+/// Names compare byte by byte. Use ``lowercased`` for case-insensitive comparison (RFC 4343).
 struct DNSName: Hashable, Sendable, CustomStringConvertible {
     /// RFC 1035, section 2.3.4.
     static let maximumBytes = 255
@@ -11,13 +11,13 @@ struct DNSName: Hashable, Sendable, CustomStringConvertible {
 
     static let root = DNSName(wire: [0])
 
-    /// - Parameter wire: checked by the caller.
+    /// - Parameter wire: A valid wire-format name. It is not checked.
     init(wire: [UInt8]) {
         self.wire = wire
     }
 
-    /// Reads dotted text, with or without a final dot. nil when a label is empty or longer than 63 bytes, or the whole is
-    /// longer than 255.
+    /// Parses a dotted name with an optional trailing dot. Returns nil if a label is empty or longer than 63 bytes, or
+    /// if the name is longer than 255 bytes.
     init?(_ text: String) {
         var wire: [UInt8] = []
         let trimmed = text.hasSuffix(".") ? text.dropLast() : text[...]
@@ -33,14 +33,14 @@ struct DNSName: Hashable, Sendable, CustomStringConvertible {
         self.wire = wire
     }
 
-    /// With ASCII letters in lower case. A label's length is at most 63, below the letters, so it is never changed.
+    /// The name with ASCII letters lowercased. Length bytes are at most 63, so they are never mistaken for letters.
     var lowercased: DNSName {
         var copy = wire
         for index in copy.indices where copy[index] >= 0x41 && copy[index] <= 0x5a { copy[index] |= 0x20 }
         return DNSName(wire: copy)
     }
 
-    /// The labels, first one first, without the root's.
+    /// The labels from left to right, excluding the empty root label.
     var labels: [ArraySlice<UInt8>] {
         var labels: [ArraySlice<UInt8>] = []
         var index = 0
@@ -52,21 +52,21 @@ struct DNSName: Hashable, Sendable, CustomStringConvertible {
         return labels
     }
 
-    /// The name without its first label; the root's is the root.
+    /// The name without its first label. The root is its own parent.
     var parent: DNSName {
         guard let length = wire.first, length > 0, wire.count > Int(length) + 1 else { return .root }
         return DNSName(wire: Array(wire[(Int(length) + 1)...]))
     }
 
-    /// Whether this name is `other` or lies below it. Both in lower case.
+    /// Whether this name is `other` or a subdomain of it. Both must be lowercase.
     func isWithin(_ other: DNSName) -> Bool {
         var index = 0
-        // Only at the beginning of a label may the rest be compared.
+        // Compare only at label boundaries.
         while wire.count - index > other.wire.count, wire[index] != 0 { index += 1 + Int(wire[index]) }
         return wire.count - index == other.wire.count && wire[index...].elementsEqual(other.wire)
     }
 
-    /// Dotted text; bytes other than printable ones, and dots in labels, as `\DDD` (RFC 1035, section 5.1).
+    /// The dotted name. Unprintable bytes and dots inside labels are escaped as `\DDD` (RFC 1035, section 5.1).
     var description: String {
         let labels = labels.map { label in
             label.map { byte in

@@ -1,21 +1,21 @@
-/// One query of a client, as far as the server has to understand it.
+/// The parts of a client's query that the server needs.
 struct DNSQuery: Hashable, Sendable {
-    /// Without EDNS a response by datagram has at most this many bytes (RFC 1035, section 4.2.1).
+    /// The maximum size of a UDP response without EDNS (RFC 1035, section 4.2.1).
     static let plainDatagramBytes = 512
-    /// The largest datagram sent or accepted: below every path's MTU, so never in fragments (dnsflagday.net/2020).
+    /// The maximum UDP payload sent or accepted, chosen to avoid fragmentation (dnsflagday.net/2020).
     static let datagramBytes = 1232
     static let streamBytes = 65_535
 
     var header: DNSHeader
     var question: DNSQuestion
-    /// The question's bytes as they came, to be copied into the response: with the client's upper and lower case.
+    /// The raw question, which is copied into the response to preserve its case.
     var questionBytes: ArraySlice<UInt8>
     /// The client's OPT record (RFC 6891).
     var extended: Extended?
     let bytes: [UInt8]
 
     struct Extended: Hashable, Sendable {
-        /// The largest datagram the client takes.
+        /// The client's maximum UDP payload size.
         var datagramBytes: Int
         /// 0 is the only version that exists.
         var version: UInt8
@@ -23,19 +23,19 @@ struct DNSQuery: Hashable, Sendable {
         var wantsSignatures: Bool
     }
 
-    /// What a message of a client is.
+    /// The result of parsing a client's message.
     enum Outcome: Hashable, Sendable {
         case query(DNSQuery)
         /// Not a query, or too short to have an id.
         case drop
-        /// Invalid; this is the response.
+        /// The query is invalid. The value is the error response.
         case reject([UInt8])
     }
 
-    /// Reads a query; takes any bytes.
+    /// Parses a query. Safe to call with arbitrary bytes.
     static func read(_ bytes: [UInt8]) -> Outcome {
         var reader = DNSReader(bytes)
-        // No response to a response: two servers would go on for ever.
+        // Never answer a response, or two servers could loop forever.
         guard let header = try? DNSHeader(&reader), !header.isResponse else { return .drop }
         guard header.opcode == 0 else { return .reject(rejection(header, .notImplemented)) }
         do {
@@ -73,7 +73,7 @@ struct DNSQuery: Hashable, Sendable {
         }
     }
 
-    /// A header alone: the question could not be decoded.
+    /// Returns a header-only response, for a query whose question could not be decoded.
     private static func rejection(_ header: DNSHeader, _ code: DNSResponseCode) -> [UInt8] {
         let kept = header.flags & (DNSHeader.opcodeMask | DNSHeader.recursionDesired)
         let flags = DNSHeader.response | DNSHeader.recursionAvailable | kept | code.rawValue
@@ -84,7 +84,7 @@ struct DNSQuery: Hashable, Sendable {
         return writer.bytes
     }
 
-    /// The longest response over this transport, in bytes.
+    /// Returns the maximum response size for the transport, in bytes.
     func limit(overStream: Bool) -> Int {
         if overStream { return Self.streamBytes }
         guard let extended else { return Self.plainDatagramBytes }

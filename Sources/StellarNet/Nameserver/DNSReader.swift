@@ -1,17 +1,17 @@
-/// Why bytes are not a DNS message.
+/// An error in parsing a DNS message.
 enum DNSFormatError: Error, Hashable {
-    /// The message ends within something.
+    /// The message is truncated.
     case short
     /// A name is too long, or a label has a reserved length.
     case badName
-    /// A compression pointer leads forward, to itself, or through too many others.
+    /// A compression pointer points forward or to itself, or the chain of pointers is too long.
     case badPointer
 }
 
-/// Reads a DNS message (RFC 1035, section 4). Any bytes are safe: every step checks what is left.
+/// Reads a DNS message (RFC 1035, section 4). Every read is bounds-checked, so arbitrary input is safe.
 struct DNSReader {
-    /// A pointer must lead strictly backwards, which alone ends every chain; this ends long ones early. Names are
-    /// compressed by one hop in practice.
+    /// Pointers must point backwards, which already rules out loops. This limit also rejects long chains. Real messages
+    /// use one hop.
     static let maximumPointers = 16
 
     let bytes: [UInt8]
@@ -49,12 +49,12 @@ struct DNSReader {
         return bytes[position..<position + count]
     }
 
-    /// A name, its compression resolved (RFC 1035, section 4.1.4).
+    /// Reads a name and follows its compression pointers (RFC 1035, section 4.1.4).
     mutating func name() throws(DNSFormatError) -> DNSName {
         var wire: [UInt8] = []
         wire.reserveCapacity(32)
         var index = position
-        /// The start of the name, or the target of the last pointer: the next pointer must lead to before it.
+        /// The start of the name, or the target of the last pointer. The next pointer must point before it.
         var lowest = position
         var pointers = 0
         while true {

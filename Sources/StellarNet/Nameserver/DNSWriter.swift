@@ -26,10 +26,10 @@ struct DNSWriter {
     }
 }
 
-/// Builds the response to one query, within a size.
+/// Builds a size-limited response to a query.
 ///
-/// A record of the answer section that does not fit sets the truncation bit; one of the additional section is left out
-/// without it (RFC 2181, section 9).
+/// If an answer record does not fit, the truncation bit is set. Additional records that do not fit are omitted silently
+/// (RFC 2181, section 9).
 struct DNSResponseBuilder {
     /// The question is right after the header, so records point at its name.
     private static let questionPointer = [UInt8(0xc0), UInt8(DNSHeader.byteCount)]
@@ -44,7 +44,7 @@ struct DNSResponseBuilder {
     private var authorities: UInt16 = 0
     private var additionals: UInt16 = 0
 
-    /// - Parameter isAuthoritative: the records are ours (AA; RFC 1035, section 4.1.1).
+    /// - Parameter isAuthoritative: Whether to set the AA flag (RFC 1035, section 4.1.1).
     init(_ query: DNSQuery, overStream: Bool, isAuthoritative: Bool = false) {
         self.query = query
         limit = query.limit(overStream: overStream) - (query.extended == nil ? 0 : Self.optBytes)
@@ -57,7 +57,7 @@ struct DNSResponseBuilder {
         writer.append(query.questionBytes)
     }
 
-    /// Appends a record to the answer section; `owner` nil is the question's name. False when it did not fit.
+    /// Appends an answer record and returns whether it fit. A nil `owner` means the question's name.
     @discardableResult
     mutating func answer(_ data: DNSRecordData, owner: DNSName? = nil) -> Bool {
         guard append(data, owner: owner) else {
@@ -68,13 +68,13 @@ struct DNSResponseBuilder {
         return true
     }
 
-    /// Appends a record to the authority section, if there is room: after the answers.
+    /// Appends an authority record if it fits. Call this after adding the answers.
     mutating func authority(_ data: DNSRecordData, owner: DNSName) {
         guard flags & DNSHeader.truncated == 0, append(data, owner: owner) else { return }
         authorities += 1
     }
 
-    /// Appends a record to the additional section, if there is room: last.
+    /// Appends an additional record if it fits. Call this last.
     mutating func additional(_ data: DNSRecordData, owner: DNSName?) {
         guard flags & DNSHeader.truncated == 0, append(data, owner: owner) else { return }
         additionals += 1
@@ -89,7 +89,7 @@ struct DNSResponseBuilder {
         return true
     }
 
-    /// The message.
+    /// Returns the encoded response.
     consuming func finished(_ code: DNSResponseCode = .noError) -> [UInt8] {
         if let extended = query.extended {
             writer.append([0])
@@ -109,12 +109,13 @@ struct DNSResponseBuilder {
     }
 }
 
-/// A record's type, class, time to live, length and data: all but its owner, ready to be copied into a response.
+/// An encoded record without its owner name: type, class, TTL, length and data.
 struct DNSRecordData: Hashable, Sendable {
     let type: DNSType
     let bytes: [UInt8]
 
-    /// - Parameter timeToLive: seconds; 0 for our own records: containers come and go, and another query costs microseconds.
+    /// - Parameter timeToLive: The TTL in seconds. Cluster records use 0, because containers change often and a query
+    ///   takes only microseconds.
     init(_ type: DNSType, timeToLive: UInt32 = 0, _ data: some Collection<UInt8>) {
         self.type = type
         var writer = DNSWriter(capacity: 10 + data.count)
@@ -126,7 +127,7 @@ struct DNSRecordData: Hashable, Sendable {
         bytes = writer.bytes
     }
 
-    /// The data alone.
+    /// The record's RDATA.
     var data: ArraySlice<UInt8> {
         bytes[10...]
     }

@@ -2,15 +2,15 @@ import NIOCore
 import NIOPosix
 import StellarCore
 
-/// Serves queries by datagram, on a thread of its own. It answers from the zone itself, and gives ``NameserverDriver`` the queries
-/// that need other servers.
+/// Serves UDP queries on a dedicated thread. Answers from the zone directly, and passes queries that need an upstream
+/// server to ``NameserverDriver``.
 final class DatagramServer {
     /// A query for the driver.
     private struct Forwarded: Sendable {
         var bytes: [UInt8]
         var decision: NameserverMachine.Decision
         var peer: DatagramSocket.Peer
-        /// Of the zone; nil where the response is not the same for all clients.
+        /// The zone's version, or nil if the response depends on the client.
         var version: Int?
     }
 
@@ -24,7 +24,7 @@ final class DatagramServer {
 
     /// Serves until the socket is shut down.
     ///
-    /// - Returns: completes when the socket is closed.
+    /// - Returns: A future that completes when the socket is closed.
     static func start(
         _ socket: DatagramSocket,
         _ rules: QueryRules,
@@ -55,7 +55,8 @@ final class DatagramServer {
         case .drop: return nil
         case .respond(let response):
             if isForAll, case let answers = Self.answerCount(response), answers <= 1 {
-                // Several records take turns, and a denial can depend on the host's settings.
+                // Only single-record answers are stable: several records rotate, and a negative answer can depend on
+                // the host's settings.
                 recent.store(response, to: bytes, version: version, isOfZone: answers == 1, now: now)
             }
             return response
@@ -65,7 +66,8 @@ final class DatagramServer {
         }
     }
 
-    /// Waits until the driver has the queries, so that a flood stays in the socket. It does not wait for other servers.
+    /// Hands the queued queries to the driver. Waits for the handover, but not for upstream servers, so that a flood
+    /// backs up in the socket.
     private func forward() {
         guard !forwarded.isEmpty else { return }
         defer { forwarded = [] }
@@ -76,7 +78,7 @@ final class DatagramServer {
                     cached = response
                     socket.send(response, to: query.peer)
                 }
-                // What comes later is from another server, and ``ForwardCache`` knows how long it may be kept.
+                // A later response comes from an upstream server, and ``ForwardCache`` handles its caching.
                 return cached
             }
         }.wait()

@@ -4,14 +4,14 @@ import NIOCore
 import StellarCore
 import Synchronization
 
-/// A UDP socket that takes and sends many datagrams with one system call. One thread serves it; any thread may send.
+/// A UDP socket that receives and sends datagrams in batches. One thread receives, and any thread may send.
 final class DatagramSocket: Sendable {
-    /// Room in the socket for some thousand queries that come at once; the kernel's default holds a few hundred.
+    /// Holds a burst of a few thousand queries. The kernel's default holds a few hundred.
     private static let receiveBufferBytes: Int32 = 1 << 20
-    /// The longest datagram taken; a longer one arrives cut. A question has at most 271 bytes, and its OPT record a few dozen.
+    /// Longer datagrams are truncated. A question has at most 271 bytes, and its OPT record a few dozen.
     private static let maximumBytes = 2048
-    /// How often a busy socket is read before its thread sleeps, some microseconds in all. To wake it costs the sender more than the
-    /// query itself.
+    /// How many times to poll a busy socket before sleeping, a few microseconds in total. Waking the thread costs the
+    /// sender more than the query does.
     private static let polls = 20
 
     struct Peer: Sendable {
@@ -20,14 +20,14 @@ final class DatagramSocket: Sendable {
     }
 
     let port: Int
-    /// nil once it is shut down: the number may then belong to another file.
+    /// The descriptor, or nil after shutdown, when the number may have been reused.
     private let open: Mutex<Int32?>
     private let descriptor: Int32
 
     /// Binds a socket, which ``serve(_:then:)`` closes.
     ///
     /// - Parameters:
-    ///   - port: 0 takes a free one.
+    ///   - port: The port, or 0 for any free port.
     ///   - takesOver: See ``NameserverConfiguration/takesOver``.
     /// - Throws: `IOError`.
     init(_ address: IPv4Address, port: Int, takesOver: Bool = false) throws {
@@ -55,11 +55,11 @@ final class DatagramSocket: Sendable {
         open = Mutex(descriptor)
     }
 
-    /// Blocks until ``shutDown()``.
+    /// Receives and answers datagrams. Blocks until ``shutDown()``.
     ///
     /// - Parameters:
-    ///   - respond: returns what the sender of a datagram gets back at once, if anything.
-    ///   - then: runs when the responses to all datagrams that came together are sent.
+    ///   - respond: Returns the immediate response to a datagram, if any.
+    ///   - then: Runs after the responses to each batch have been sent.
     func serve(_ respond: ([UInt8], Peer, ContinuousClock.Instant) -> [UInt8]?, then: () -> Void) {
         let memory = UnsafeMutablePointer<UInt8>.allocate(capacity: Int(CSTELLAR_DATAGRAMS) * Self.maximumBytes)
         defer {
@@ -84,7 +84,7 @@ final class DatagramSocket: Sendable {
                 let datagram = batch[index]
                 let peer = Peer(address: IPv4Address(rawValue: datagram.address), port: datagram.port)
                 let bytes = Array(UnsafeBufferPointer(start: datagram.bytes, count: datagram.count))
-                // The response takes the place of the query.
+                // The response reuses the query's slot in the batch.
                 batch[index].count = 0
                 guard let response = respond(bytes, peer, now) else { continue }
                 guard response.count <= Self.maximumBytes else {
@@ -99,7 +99,7 @@ final class DatagramSocket: Sendable {
         }
     }
 
-    /// Where the kernel takes no more, the datagram is dropped, as the network may drop one: memory stays bounded.
+    /// Sends a datagram. Drops it if the socket buffer is full, which keeps memory bounded.
     func send(_ bytes: [UInt8], to peer: Peer) {
         open.withLock { descriptor in
             guard let descriptor else { return }
@@ -116,7 +116,7 @@ final class DatagramSocket: Sendable {
         }
     }
 
-    /// Ends ``serve(_:then:)``. Linux wakes a waiting reader also of a socket that is not connected.
+    /// Stops ``serve(_:then:)``. On Linux, `shutdown` wakes a blocked reader even on an unconnected socket.
     func shutDown() {
         open.withLock { if let descriptor = $0.take() { shutdown(descriptor, Int32(SHUT_RD)) } }
     }

@@ -1,30 +1,30 @@
-/// Responses of upstream servers, kept for as long as they say (RFC 1035, section 3.2.1; RFC 2308 for names that do not exist).
+/// A cache of upstream responses that honours their TTLs (RFC 1035, section 3.2.1; RFC 2308 for negative responses).
 ///
-/// Pure. It is bounded: the response that came first goes first.
+/// The cache does no I/O. Its size is bounded, and it evicts the oldest entry first.
 struct ForwardCache {
-    /// Bytes of all responses; some 50,000 of usual size.
+    /// The maximum total size, enough for about 50,000 typical responses.
     static let maximumBytes = 8 << 20
-    /// A longer time is cut to this: people change records, and wait for it to count.
+    /// The maximum TTL, so that record changes take effect within an hour.
     static let maximumSeconds: UInt32 = 3600
-    /// The same for names that do not exist, or not with this type. RFC 2308, section 5, allows hours.
+    /// The maximum TTL for negative responses. RFC 2308, section 5, allows hours.
     static let maximumDenialSeconds: UInt32 = 60
-    /// How long a response that is out of date is kept, for when no server responds (RFC 8767).
+    /// How long to keep an expired response, in case no upstream server responds (RFC 8767).
     static let staleSeconds: Int64 = 600
-    /// What a client may keep of such a response.
+    /// The TTL given to clients for an expired response.
     private static let staleTimeToLive: UInt32 = 5
 
     struct Entry {
         var response: [UInt8]
-        /// Where the times to live are in the response.
+        /// The offsets of the TTL fields in the response.
         var times: [Int]
         var storedAt: ContinuousClock.Instant
         var seconds: UInt32
-        /// Which insertion it is, as a name can be in ``order`` several times.
+        /// The insertion number, needed because a query can appear in ``order`` more than once.
         var number: Int
     }
 
     private var entries: [UpstreamQuery: Entry] = [:]
-    /// Insertions, the first one first, from ``head`` on.
+    /// The insertions, oldest first, starting at ``head``.
     private(set) var order: [(query: UpstreamQuery, number: Int)] = []
     private var head = 0
     private var bytes = 0
@@ -32,7 +32,7 @@ struct ForwardCache {
 
     var count: Int { entries.count }
 
-    /// Keeps a response, unless it says not to.
+    /// Stores a response if it is cacheable.
     mutating func store(_ response: [UInt8], for query: UpstreamQuery, now: ContinuousClock.Instant) {
         guard response.count <= Self.maximumBytes / 16, let (times, seconds) = Self.life(response, query), seconds > 0
         else { return }
@@ -46,7 +46,7 @@ struct ForwardCache {
             head += 1
             if entries[oldest.query]?.number == oldest.number { remove(oldest.query) }
         }
-        // The list has also what was removed or replaced.
+        // `order` also contains entries that were removed or replaced.
         if head > 1024 && head > order.count / 2 || order.count > 4 * entries.count + 1024 { compact() }
     }
 
@@ -59,8 +59,8 @@ struct ForwardCache {
         if let old = entries.removeValue(forKey: query) { bytes -= old.response.count }
     }
 
-    /// - Parameter isStaleAllowed: no server responds, so that a response that is out of date is better than none.
-    /// - Returns: The response with what is left of its times to live; nil without one.
+    /// - Parameter isStaleAllowed: Whether to return an expired response, because no upstream server responds.
+    /// - Returns: The cached response with its remaining TTLs, or nil on a cache miss.
     mutating func response(
         for query: UpstreamQuery,
         now: ContinuousClock.Instant,
@@ -85,7 +85,7 @@ struct ForwardCache {
         return response
     }
 
-    /// How long a response may be kept, and where its times to live are; nil if it is not to be kept.
+    /// Returns a response's TTL offsets and cache lifetime, or nil if it is not cacheable.
     private static func life(_ response: [UInt8], _ query: UpstreamQuery) -> (times: [Int], seconds: UInt32)? {
         guard let message = try? DNSMessage(response), !message.header.isTruncated else { return nil }
         let records = message.answers + message.authorities + message.additionals.filter { $0.type != .opt }
@@ -95,22 +95,22 @@ struct ForwardCache {
         guard message.header.code == .noError || message.header.code == .noSuchName else { return nil }
         guard !isAnswer else {
             let least = message.answers.map(\.timeToLive).min() ?? 0
-            // RFC 2181, section 8: a number with the highest bit set is 0.
+            // RFC 2181, section 8: treat a TTL with the highest bit set as 0.
             return (times, least > UInt32(Int32.max) ? 0 : min(least, maximumSeconds))
         }
-        // RFC 2308, section 5: without an SOA record a denial is not kept.
+        // RFC 2308, section 5: do not cache a negative response without an SOA record.
         guard let soa = message.authorities.first(where: { $0.type == .soa }), soa.data.count >= 20 else { return nil }
         let minimum = response[soa.data.upperBound - 4..<soa.data.upperBound].reduce(UInt32(0)) { $0 << 8 | UInt32($1) }
         return (times, min(soa.timeToLive, minimum, maximumDenialSeconds))
     }
 }
 
-/// Which upstream servers respond.
+/// Tracks which upstream servers respond.
 ///
-/// Pure. A server that did not respond gets queries after the others, until it responds again; when none responds, one query a
-/// second finds out whether that is still so, and the others fail at once.
+/// A server that failed to respond is tried last. If no server responds, one query per second is sent as a probe and
+/// the rest fail immediately.
 struct UpstreamHealth {
-    /// How long a server that did not respond comes after the others.
+    /// How long a server is tried last after it fails to respond.
     static let avoidance = Duration.seconds(10)
     /// How often a query is sent while no server responds.
     static let probeInterval = Duration.seconds(1)
@@ -126,10 +126,10 @@ struct UpstreamHealth {
         silent[server] = now
     }
 
-    /// - Returns: The servers to try, the best one first; none where a query would fail as the last ones did.
+    /// Returns the servers to try, best first. Empty if all are down and no probe is due.
     mutating func servers(_ all: [DNSUpstream], now: ContinuousClock.Instant) -> [DNSUpstream] {
         guard !silent.isEmpty else { return all }
-        // What the host's configuration no longer has.
+        // Forget servers that are no longer configured.
         silent = silent.filter { all.contains($0.key) }
         let avoided = all.filter { server in silent[server].map { now - $0 < Self.avoidance } ?? false }
         guard avoided.count == all.count else { return all.filter { !avoided.contains($0) } + avoided }

@@ -1,11 +1,11 @@
-/// One query on its path through the upstream servers.
+/// A state machine that forwards one query to the upstream servers.
 ///
 /// ## Design
-/// A pure machine: the driver performs the one effect that each event returns, and reports the result as the next event. The
-/// query goes out as a datagram; after a truncated response it goes out again over TCP. When a server does not respond,
-/// cannot be reached, fails or refuses, the next server gets the query. It always ends: with SERVFAIL if nothing better came.
+/// Each event returns one effect. The driver performs it and reports the result as the next event. The query is sent
+/// over UDP, and again over TCP if the response is truncated. If a server times out, is unreachable, fails or refuses,
+/// the next server is tried. Forwarding always terminates, with SERVFAIL if there is no better outcome.
 struct Forwarding {
-    /// Clients give up after five seconds (resolv.conf(5), `timeout`): three attempts fit in.
+    /// Three attempts fit in a client's default timeout of five seconds (resolv.conf(5), `timeout`).
     static let maximumAttempts = 3
     static let datagramTimeoutMilliseconds: Int64 = 1500
     static let streamTimeoutMilliseconds: Int64 = 3000
@@ -20,11 +20,11 @@ struct Forwarding {
         case finish(Outcome)
     }
 
-    /// What waiting clients get.
+    /// The result to give to waiting clients.
     enum Outcome: Hashable, Sendable {
-        /// A server's whole message: its first question is ours, at its usual place and not compressed.
+        /// A server's complete response. Its first question matches the query and is uncompressed.
         case response([UInt8])
-        /// The response is longer, and could not be had over TCP.
+        /// The response was truncated, and the retry over TCP failed.
         case truncated
         case failure(DNSResponseCode)
     }
@@ -36,16 +36,16 @@ struct Forwarding {
     private var transport = Transport.datagram
     /// The id of the query that was sent last.
     private var id: UInt16 = 0
-    /// The outcome if nothing better comes.
+    /// The outcome to use if the remaining attempts fail.
     private var fallback = Outcome.failure(.serverFailure)
 
-    /// - Parameter servers: the first gets the query first.
+    /// - Parameter servers: The servers to try, in order.
     init(_ query: UpstreamQuery, servers: [DNSUpstream]) {
         self.query = query
         self.servers = servers
     }
 
-    /// Begins. Ids are random, so that they cannot be guessed (RFC 5452).
+    /// Sends the first query. Query IDs are random, so that they cannot be guessed (RFC 5452).
     mutating func start(using generator: inout some RandomNumberGenerator) -> Effect {
         send(using: &generator)
     }
@@ -56,7 +56,7 @@ struct Forwarding {
         transport == .stream ? .finish(fallback) : next(using: &generator)
     }
 
-    /// Bytes arrived from the server. Returns nil when they are not a response to the query: a forgery, or a late response.
+    /// Handles a message from the server. Returns nil if it does not match the query because it is forged or late.
     mutating func received(_ bytes: [UInt8], using generator: inout some RandomNumberGenerator) -> Effect? {
         var reader = DNSReader(bytes)
         guard let header = try? DNSHeader(&reader), header.isResponse, header.id == id, header.opcode == 0 else {

@@ -1,7 +1,7 @@
 package import StellarCore
 import Synchronization
 
-/// The zone that a nameserver serves while others change it.
+/// A thread-safe zone that can be updated while a nameserver serves it.
 package final class LiveZone: Sendable {
     private let zone: Mutex<Zone>
     /// The app of each of this node's containers.
@@ -54,19 +54,19 @@ package final class LiveZone: Sendable {
         address.flatMap { address in resolvers.withLock { $0[address] } }
     }
 
-    /// Another one after each change.
+    /// A counter that increases with every change.
     var version: Int { zone.withLock { $0.version } }
 
-    /// Reads the zone in place: a copy would cost the next change all of it.
+    /// Reads the zone in place. A copy would force the next change to duplicate the whole zone.
     func read<Result: Sendable>(_ body: (borrowing Zone) -> Result) -> Result { zone.withLock { body($0) } }
 }
 
-/// What the nameserver reads for a query. All of it must be fast.
+/// The data sources that the nameserver reads for each query. All of them must be fast.
 package struct NameserverSources: Sendable {
     package var zone: LiveZone
     /// Updates ``zone`` before a query is answered, if another process owns the zone.
     package var log: ZoneLogReader?
-    /// How the host itself resolves names.
+    /// Returns the host's resolver settings.
     package var host: @Sendable () -> HostResolution
 
     package init(zone: LiveZone, log: ZoneLogReader? = nil, host: @escaping @Sendable () -> HostResolution) {

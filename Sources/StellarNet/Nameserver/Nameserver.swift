@@ -5,16 +5,15 @@ import NIOPosix
 package import StellarCore
 import Synchronization
 
-/// Where the nameserver listens, and the clients it serves.
+/// The nameserver's listen address and allowed clients.
 package struct NameserverConfiguration: Sendable, Hashable {
     /// The bridge's gateway address; the interface must have it already.
     package var address: IPv4Address
     /// 0 lets the kernel choose, for tests.
     package var port: Int
-    /// The networks that are served, all others are refused; empty means all. A nameserver that serves the whole Internet is
-    /// used for attacks.
+    /// The networks allowed to query, or empty to allow all. An open resolver can be abused for amplification attacks.
     package var clients: [IPv4Subnet]
-    /// Another domain in which the cluster's names are found, such as `apps.example.com`; empty for none.
+    /// An additional domain for the cluster's names, such as `apps.example.com`, or empty for none.
     package var domain: String
     /// Whether to share the port with an earlier nameserver of the same user, which then gets no more datagrams. This replaces
     /// a nameserver without losing queries.
@@ -27,19 +26,20 @@ package struct NameserverConfiguration: Sendable, Hashable {
         self.domain = domain
     }
 
-    /// The clients that every node has: its containers, the host itself (its queries to the gateway have the gateway's source
-    /// address), and loopback.
+    /// Returns the default client networks: the node's subnet and loopback. The subnet also covers the host, whose
+    /// queries come from the gateway address.
     package static func clients(of subnet: IPv4Subnet) -> [IPv4Subnet] {
         [subnet] + [IPv4Subnet(containing: IPv4Address(127, 0, 0, 1), prefixLength: 8)].compactMap { $0 }
     }
 }
 
-/// The DNS server on the node's gateway address, over UDP and TCP: it takes the cluster's names from a ``LiveZone``, and forwards
-/// all others to the upstream servers.
+/// The DNS server on the node's gateway address, over UDP and TCP.
 ///
-/// Datagrams have a thread of their own; all else runs on one event loop. No message of a client or an upstream server ends it.
+/// It answers cluster names from a ``LiveZone`` and forwards other names to the upstream servers. UDP has a dedicated
+/// thread, and everything else runs on one event loop. A malformed message from a client or an upstream server never
+/// stops the server.
 package final class Nameserver: Sendable {
-    /// How often it retries to bind a port that another program holds.
+    /// The interval between attempts to bind the port.
     static let retryInterval = Duration.seconds(2)
 
     private let configuration: NameserverConfiguration
@@ -50,7 +50,7 @@ package final class Nameserver: Sendable {
     private let state = Mutex(State())
 
     private struct Sockets {
-        /// The socket for datagrams ends with it.
+        /// The TCP listener. Closing it also closes the UDP socket.
         var streams: any Channel
         /// Completes when both are closed.
         var closed: EventLoopFuture<Void>
@@ -79,13 +79,13 @@ package final class Nameserver: Sendable {
         self.logger = logger
     }
 
-    /// Why it does not serve at the moment; nil when it does.
+    /// The reason the nameserver is not serving, or nil if it is.
     package var problem: String? {
         state.withLock { $0.problem }
     }
 
-    /// Serves until ``stop()``, or until the task is cancelled. Where the sockets cannot be bound, or end by themselves, it
-    /// logs the reason once, has it in ``problem``, and retries every two seconds.
+    /// Serves until ``stop()`` is called or the task is cancelled. If the sockets cannot be bound or close
+    /// unexpectedly, it logs the reason once, sets ``problem`` and retries every two seconds.
     package func run() async {
         while !Task.isCancelled, !state.withLock({ $0.isStopped }) {
             if state.withLock({ $0.sockets == nil }) { _ = try? await start() }
@@ -95,10 +95,10 @@ package final class Nameserver: Sendable {
         await stop()
     }
 
-    /// Binds both sockets and begins to serve. Returns the port. ``run()`` does this where it was not done.
+    /// Binds both sockets, starts serving and returns the port. ``run()`` calls this if necessary.
     ///
-    /// - Throws: ``NetworkError``: `unavailable` when the port is taken or the address is on no interface,
-    ///   `permissionDenied` without the right to bind it. Nothing stays bound.
+    /// - Throws: ``NetworkError`` `unavailable` if the port is in use or no interface has the address, or
+    ///   `permissionDenied` if binding is not permitted. No socket stays bound after an error.
     @discardableResult
     package func start() async throws -> Int {
         do {
@@ -108,7 +108,7 @@ package final class Nameserver: Sendable {
                 return state.problem
             }
             let place: Logger.Metadata = ["stellar.address": "\(configuration.address):\(port)"]
-            logger.log(level: before == nil ? .debug : .notice, "nameserver listens", metadata: place)
+            logger.log(level: before == nil ? .debug : .notice, "nameserver listening", metadata: place)
             return port
         } catch {
             let reason = (error as? NetworkError)?.message ?? "\(error)"
@@ -117,7 +117,7 @@ package final class Nameserver: Sendable {
                 return state.problem != reason
             }
             if isNews {
-                logger.error("cannot serve names; retrying", metadata: ["reason": "\(reason)"])
+                logger.error("cannot start the nameserver; retrying", metadata: ["reason": "\(reason)"])
             }
             throw error
         }
@@ -126,15 +126,15 @@ package final class Nameserver: Sendable {
     /// Resolves a name as a client does. The nameserver does not have to be started.
     ///
     /// - Parameters:
-    ///   - type: such as `A` or `TYPE65`.
-    ///   - app: the app whose container asks; nil is the host.
+    ///   - type: The record type, such as `A` or `TYPE65`.
+    ///   - app: The app to query as, or nil to query as the host.
     /// - Throws: ``NetworkError``: `invalidArgument` for an invalid name or type.
     package func ask(_ name: String, type: String, app: String?) async throws -> NameserverAnswer {
         guard let owner = DNSName(name) else {
-            throw NetworkError(.invalidArgument, "\"\(name)\" is not a domain name")
+            throw NetworkError(.invalidArgument, "invalid DNS name \"\(name)\"")
         }
         guard let type = DNSType(text: type) else {
-            throw NetworkError(.invalidArgument, "\"\(type)\" is not a record type, such as A or SRV")
+            throw NetworkError(.invalidArgument, "invalid record type \"\(type)\": use a type such as A or SRV")
         }
         let answer = eventLoop.makePromise(of: NameserverAnswer?.self)
         eventLoop.execute { [driver] in driver.value.ask(owner, type, app: app) { answer.succeed($0) } }
@@ -148,7 +148,7 @@ package final class Nameserver: Sendable {
         let eventLoop = eventLoop
         let resolver = driver
         let connections = NIOLoopBoundBox.makeBoxSendingValue(
-            ClientShares(
+            ClientQuota(
                 limit: StreamClientHandler.maximumConnections,
                 ofOne: StreamClientHandler.maximumConnectionsOfOne
             ),
@@ -159,7 +159,7 @@ package final class Nameserver: Sendable {
             .serverChannelOption(.socketOption(.init(rawValue: SO_REUSEPORT)), value: configuration.takesOver ? 1 : 0)
             .serverChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    // Waits before the next accept when no descriptor is left.
+                    // Back off from accepting when file descriptors run out.
                     try channel.pipeline.syncOperations.addHandler(AcceptBackoffHandler())
                 }
             }
@@ -193,7 +193,7 @@ package final class Nameserver: Sendable {
         return port
     }
 
-    /// Waits until the sockets are closed, by ``stop()`` or by themselves.
+    /// Waits until the sockets close, whether through ``stop()`` or unexpectedly.
     private func untilClosed() async {
         guard let sockets = state.withLock({ $0.sockets }) else { return }
         await withTaskCancellationHandler {
@@ -227,19 +227,19 @@ package final class Nameserver: Sendable {
             case EADDRINUSE:
                 throw NetworkError(
                     .unavailable,
-                    "nameserver: \(place) is taken by another program; find it with "
+                    "nameserver: \(place) is in use by another process; find it with "
                         + "`ss -lnp\(transport == "udp" ? "u" : "t") 'sport = :\(port)'` and stop it, or bind it to other addresses"
                 )
             case EADDRNOTAVAIL:
                 throw NetworkError(
                     .unavailable,
-                    "nameserver: \(configuration.address) is on no interface of this host: the bridge is missing or has another "
-                        + "address; the daemon restores it within half a minute"
+                    "nameserver: \(configuration.address) is not assigned to any interface on this host: "
+                        + "the bridge is missing or has a different address; the daemon restores it within 30 seconds"
                 )
             case EACCES, EPERM:
                 throw NetworkError(
                     .permissionDenied,
-                    "nameserver: cannot bind \(place): it needs root (or CAP_NET_BIND_SERVICE)"
+                    "nameserver: cannot bind \(place): the daemon must run as root (or have CAP_NET_BIND_SERVICE)"
                 )
             default:
                 throw NetworkError(

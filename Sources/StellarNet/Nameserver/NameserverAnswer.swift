@@ -1,21 +1,21 @@
 import Glibc
 
-/// What the nameserver responds to a name, for people.
+/// A DNS response in human-readable form.
 package struct NameserverAnswer: Sendable, Hashable {
     /// A record of the response.
     package struct Line: Sendable, Hashable {
         package var name: String
-        /// Seconds.
+        /// The TTL in seconds.
         package var timeToLive: UInt32
         package var type: String
-        /// As in a zone file (RFC 1035, section 5).
+        /// The record's data in zone file format (RFC 1035, section 5).
         package var value: String
     }
 
-    /// `NOERROR`, `NXDOMAIN` and others.
+    /// The response code, such as `NOERROR` or `NXDOMAIN`.
     package var code: String
     package var records: [Line]
-    /// Where the response is from, or why there is none.
+    /// The source of the response, or the reason there is none.
     package var explanation: String
 
     init(_ message: DNSMessage, explanation: String) {
@@ -41,7 +41,7 @@ extension DNSType {
     /// `A`, or `TYPE65` (RFC 3597, section 5).
     var text: String { Self.names.first { $0.0 == self }?.1 ?? "TYPE\(rawValue)" }
 
-    /// Reads such a text, in any case.
+    /// Parses a type name, ignoring case.
     init?(text: String) {
         let text = text.uppercased()
         if let known = Self.names.first(where: { $0.1 == text }) {
@@ -95,13 +95,13 @@ extension DNSMessage {
         return texts.joined(separator: " ")
     }
 
-    /// What a stranger's record says must not move the reader's cursor.
+    /// Replaces unprintable bytes, so that an untrusted record cannot send escape sequences to the terminal.
     private static func plain(_ bytes: ArraySlice<UInt8>) -> String {
         bytes.map { (0x20..<0x7f).contains($0) ? String(UnicodeScalar($0)) : "." }.joined()
     }
 }
 
-/// Where the response to a name comes from.
+/// Explains the source of a DNS response.
 enum NameserverExplanation {
     static func text(
         _ name: DNSName,
@@ -113,15 +113,15 @@ enum NameserverExplanation {
         let name = name.lowercased
         let servers = host.servers.map(\.description).joined(separator: ", ")
         switch decision {
-        case .forward: return "not a name of the cluster: from \(servers)"
-        case .follow: return "a CNAME of the cluster that leads out of it: its target is from \(servers)"
+        case .forward: return "not a cluster name; forwarded to \(servers)"
+        case .follow: return "a CNAME to an external name; the target was forwarded to \(servers)"
         case .search:
             let domains = host.domains.joined(separator: ", ")
             guard !domains.isEmpty else {
                 return
-                    "a name without a dot is a service of the asking app, or in a search domain of the host, which has none"
+                    "a name without a dot must be a service of the calling app, because the host has no search domains"
             }
-            return "searched in \(domains), the search domains of the host: from \(servers)"
+            return "looked up in the host's search domains (\(domains)); forwarded to \(servers)"
         case .drop: return "not a query"
         case .respond: break
         }
@@ -131,10 +131,10 @@ enum NameserverExplanation {
                 zone.entries(full) == nil ? "a service of \(app) without a running replica" : "a service of \(app)"
             return "\(found): \(full)"
         }
-        if zone.isMade(name) { return "a record that people made" }
-        if zone.entries(name) != nil { return "containers of the cluster" }
+        if zone.isMade(name) { return "a user-created record" }
+        if zone.entries(name) != nil { return "a record for replicas in the cluster" }
         if zone.exists(name) {
-            return "the name exists, and has no record: no replica runs, or only names below it have one"
+            return "the name exists but has no records: no replica is running, or only its subdomains have records"
         }
         return "the cluster has no such name; see: sctl nameserver list"
     }

@@ -1,19 +1,18 @@
 import NIOCore
 import StellarCore
 
-/// Performs what ``NameserverMachine`` and ``Forwarding`` decide, on one event loop.
+/// Performs the I/O for ``NameserverMachine`` and ``Forwarding``, on one event loop.
 ///
-/// Clients that wait for equal upstream queries share one exchange: an attacker cannot have many equal queries outstanding in
-/// order to forge a response (RFC 5452, section 5), and a query that upstream servers pass back to us waits for itself
-/// instead of going round.
+/// Identical upstream queries share one exchange. This prevents birthday attacks (RFC 5452, section 5). It also breaks
+/// forwarding loops, because a query that comes back from an upstream server joins its own pending exchange.
 final class NameserverDriver {
-    /// The outstanding queries and clients at one time; beyond it clients get SERVFAIL at once.
+    /// Limits on outstanding queries. Clients over a limit get SERVFAIL immediately.
     struct Limits {
-        /// Queries to upstream servers, each with a socket.
+        /// The maximum number of upstream queries. Each uses a socket.
         var forwarded = 512
-        /// Queries of clients that wait for responses: some kilobytes each at most.
+        /// The maximum number of waiting client queries. Each uses at most a few kilobytes.
         var waiting = 2048
-        /// The same of one client.
+        /// The maximum number of waiting queries per client.
         var waitingOfOne = 128
     }
 
@@ -21,7 +20,7 @@ final class NameserverDriver {
     private let eventLoop: any EventLoop
     private let limits: Limits
     private var pending: [UpstreamQuery: PendingQuery] = [:]
-    private var waiting: ClientShares
+    private var waiting: ClientQuota
     private var cache = ForwardCache()
     private var health = UpstreamHealth()
     private var generator = SystemRandomNumberGenerator()
@@ -45,10 +44,10 @@ final class NameserverDriver {
         rules = QueryRules(configuration, sources)
         self.eventLoop = eventLoop
         self.limits = limits
-        waiting = ClientShares(limit: limits.waiting, ofOne: limits.waitingOfOne)
+        waiting = ClientQuota(limit: limits.waiting, ofOne: limits.waitingOfOne)
     }
 
-    /// Calls `reply` with the response, now or later; never where the bytes are not a query.
+    /// Resolves a query and calls `reply`, now or later. Never calls it if the bytes are not a query.
     func resolve(_ bytes: [UInt8], from address: SocketAddress?, overStream: Bool, reply: @escaping ([UInt8]) -> Void) {
         rules.sources.log?.catchUp()
         let client = rules.client(at: address.flatMap { IPv4Address($0) })
@@ -56,7 +55,7 @@ final class NameserverDriver {
         perform(decision, for: client.address, overStream: overStream, reply)
     }
 
-    /// Resolves a name as for a container of the app; nil: as for the host.
+    /// Resolves a name as a container of `app` would, or as the host would if `app` is nil.
     func ask(_ name: DNSName, _ type: DNSType, app: String?, reply: @escaping (NameserverAnswer?) -> Void) {
         var writer = DNSWriter()
         for field in [0, DNSHeader.recursionDesired, 1, 0, 0, 0] { writer.append(field) }
@@ -94,7 +93,7 @@ final class NameserverDriver {
             forward(UpstreamQuery(query, target: target), for: address) { reply(client.response($0)) }
         case .search(let query):
             let name = query.question.name.lowercased
-            // Names below our own domain are ours alone.
+            // Skip search domains inside the cluster's domain, whose names must never be forwarded.
             let own = rules.sources.zone.resolution(of: address)?.domains ?? []
             let resolution = own.isEmpty ? rules.sources.host() : HostResolution(servers: [], domains: own)
             let domains = resolution.search.filter {
@@ -105,7 +104,7 @@ final class NameserverDriver {
         }
     }
 
-    /// Tries the names one after the other; the first that exists is the answer, as the target of an alias.
+    /// Tries the names in order and answers with a CNAME to the first one that exists.
     private func search(
         _ query: DNSQuery,
         _ names: ArraySlice<DNSName>,
@@ -157,7 +156,7 @@ final class NameserverDriver {
         perform(new.forwarding.start(using: &generator), for: query, new)
     }
 
-    /// Where no server responds, what one said before is better than nothing.
+    /// Falls back to an expired cached response if no server responded.
     private func unanswered(_ query: UpstreamQuery, _ outcome: Forwarding.Outcome) -> Forwarding.Outcome {
         guard case .failure(.serverFailure) = outcome else { return outcome }
         return cache.response(for: query, now: .now, isStaleAllowed: true).map { .response($0) } ?? outcome
@@ -182,7 +181,7 @@ final class NameserverDriver {
                     health.responded(server)
                     perform(next, for: query, state)
                 } else {
-                    // A connection that fails says nothing of the datagrams.
+                    // A TCP failure does not mean that the server is down for UDP.
                     if transport == .datagram, query.ownServers.isEmpty { health.failed(server, now: .now) }
                     perform(state.forwarding.failed(using: &generator), for: query, state)
                 }
@@ -192,7 +191,7 @@ final class NameserverDriver {
 }
 
 extension IPv4Address {
-    /// nil for an address of another family.
+    /// Returns nil if the address is not IPv4.
     init?(_ address: SocketAddress) {
         guard address.protocol == .inet else { return nil }
         // Family and port, with two bytes each, come before it (`sockaddr_in`, ip(7)).

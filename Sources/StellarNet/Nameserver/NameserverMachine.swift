@@ -1,31 +1,29 @@
 import StellarCore
 
-/// Decides on a query: a response from our own records, a refusal, or forwarding.
+/// Decides whether to answer a query from the zone, refuse it or forward it.
 ///
 /// ## Design
 /// A pure function of the bytes, the zone and the client; the driver sends what it returns.
 ///
-/// - A client from another network is refused everything: open resolvers are used for attacks with forged sources, and our
-///   names are private.
-/// - Names below `.stellar`, and names that have records of ours, are never forwarded. A name that exists without a record of
-///   the type gives an empty response, a name that does not exist NXDOMAIN: resolvers stop at the second and go on after the
-///   first. Both have the SOA record that says so (RFC 2308).
-/// - The same holds for the addresses of containers (`2.0.16.172.in-addr.arpa`).
-/// - Containers of an app find its services by their short names, `redis`, `redis.0` and `tasks.redis`, and by their aliases.
+/// - Clients outside the allowed networks are refused, because open resolvers enable spoofing attacks and cluster names
+///   are private.
+/// - Names under `.stellar`, and other names in the zone, are never forwarded. A name that exists but has no record of
+///   the requested type gets an empty response. A name that does not exist gets NXDOMAIN. Both responses include an SOA
+///   record (RFC 2308).
+/// - The same applies to reverse lookups of container addresses (`2.0.16.172.in-addr.arpa`).
+/// - An app's containers can use the short names of its services (`redis`, `redis.0`, `tasks.redis`) and their aliases.
 ///   Within the app, an alias hides all other records of that name.
-/// - Any other address of a name without a dot is searched in the host's search domains only: no upstream server knows hosts
-///   by such names.
-/// - Everything else goes to the upstream servers, if the client wants recursion.
-/// - Owner names in responses point at the question, so the client's upper and lower case comes back (draft-vixie-dnsext-
-///   dns0x20).
+/// - Any other address query for a single-label name is tried only in the host's search domains.
+/// - Everything else is forwarded, if the client requests recursion.
+/// - Owner names in responses point at the question, which preserves the client's case (draft-vixie-dnsext-dns0x20).
 enum NameserverMachine {
-    /// The longest chain of our own CNAMEs that is followed; a loop ends here too.
+    /// The maximum length of a CNAME chain within the zone. This also stops loops.
     static let maximumAliases = 8
 
-    /// Who asks.
+    /// The sender of a query.
     struct Client: Sendable, Hashable {
         var address: IPv4Address?
-        /// Outside of the networks that are served.
+        /// Whether the client is outside the allowed networks.
         var isStranger = false
     }
 
@@ -33,9 +31,9 @@ enum NameserverMachine {
         case respond([UInt8])
         /// Send the client's query to the upstream servers.
         case forward(DNSQuery)
-        /// Our CNAMEs lead out of the zone: query the upstream servers for `target`, and put `aliases` before its records.
+        /// A CNAME chain leaves the zone. Query the upstream servers for `target`, and prepend `aliases` to the answer.
         case follow(DNSQuery, aliases: [Alias], target: DNSName)
-        /// The address of a name without a dot: query the upstream servers for it in the host's search domains.
+        /// Look up a single-label name in the host's search domains.
         case search(DNSQuery)
         case drop
     }
@@ -47,8 +45,8 @@ enum NameserverMachine {
     }
 
     /// - Parameters:
-    ///   - apps: the app of the container with an address.
-    ///   - overStream: TCP: the response may be long.
+    ///   - apps: Returns the app of the container that has an address.
+    ///   - overStream: Whether the query came over TCP, which allows longer responses.
     static func decide(
         _ bytes: [UInt8],
         zone: borrowing Zone,
@@ -67,10 +65,10 @@ enum NameserverMachine {
     }
 }
 
-/// What the nameserver says of its own domains.
+/// The SOA, NS and address records of the nameserver's own domains.
 struct Authority: Sendable, Hashable {
-    /// Of the SOA record: nobody transfers the zone, so only `minimum` is used. It is 0: a name that does not exist may belong
-    /// to a container a moment later (RFC 2308, section 4).
+    /// The SOA timers. Only `minimum` matters, because the zone is never transferred. It is 0, because a missing name
+    /// may belong to a container a moment later (RFC 2308, section 4).
     private static let times: [UInt32] = [60, 60, 86_400, 0]
 
     private let soa: DNSRecordData
@@ -78,20 +76,20 @@ struct Authority: Sendable, Hashable {
     /// The nameserver's address.
     let address: DNSRecordData
 
-    /// Another domain in which the names below ``Zone/domain`` are found.
+    /// An additional domain that mirrors ``Zone/domain``.
     private let domain: DNSName?
 
     static let local = Authority(address: IPv4Address(127, 0, 0, 1))
 
     /// - Parameters:
-    ///   - address: of the nameserver itself.
-    ///   - domain: another one of the cluster; the root stands for none.
+    ///   - address: The nameserver's address.
+    ///   - domain: An additional domain for the cluster. The root domain is treated as nil.
     init(address: IPv4Address, domain: DNSName? = nil) {
         self.domain = domain == .root ? nil : domain?.lowercased
         var writer = DNSWriter(capacity: 64)
         writer.append(Zone.server.wire)
         writer.append([10] + Array("hostmaster".utf8) + Zone.domain.wire)
-        // Without a meaning: it would say whether a copy of the zone is old.
+        // The serial number is constant, because there are no secondary servers.
         writer.append(UInt32(1))
         for time in Self.times { writer.append(time) }
         soa = DNSRecordData(.soa, writer.bytes)
@@ -99,7 +97,7 @@ struct Authority: Sendable, Hashable {
         self.address = DNSRecordData(.a, address.octets)
     }
 
-    /// The name below ``Zone/domain`` that stands for one in the other domain; nil for one that is not there.
+    /// Maps a name in the additional domain to ``Zone/domain``. Returns nil for other names.
     func own(_ name: DNSName) -> DNSName? {
         guard let domain, name.isWithin(domain) else { return nil }
         let wire = name.wire.dropLast(domain.wire.count) + Zone.domain.wire
@@ -120,17 +118,17 @@ struct Authority: Sendable, Hashable {
         }
     }
 
-    /// The SOA record for a response without an answer, with its owner: a name outside of our domain that has records of ours
-    /// is a zone of its own.
+    /// Returns the SOA record for a negative response, and its owner. A name outside the cluster's domain is treated as
+    /// its own zone.
     ///
-    /// - Parameter asked: the name in the question.
+    /// - Parameter asked: The name in the question.
     func denial(of name: DNSName, asked: DNSName) -> (owner: DNSName, data: DNSRecordData) {
         guard name.isWithin(Zone.domain) else { return (name, soa) }
         return (own(asked) == name ? domain ?? Zone.domain : Zone.domain, soa)
     }
 }
 
-/// The response to one query.
+/// Builds the response to one query.
 private struct Answering {
     var query: DNSQuery
     var authority: Authority
@@ -178,7 +176,7 @@ private struct Answering {
         .respond(DNSResponseBuilder(query, overStream: overStream).finished(code))
     }
 
-    /// Adds the record that says that a name has no answer.
+    /// Adds the SOA record for a negative response.
     private func deny(_ name: DNSName, in builder: inout DNSResponseBuilder) {
         let soa = authority.denial(of: name, asked: query.question.name.lowercased)
         builder.authority(soa.data, owner: soa.owner)
@@ -197,7 +195,7 @@ private struct Answering {
         return .respond(builder.finished())
     }
 
-    /// The response from our own records.
+    /// Answers from the zone.
     private func respond(
         _ start: DNSName,
         _ found: [Zone.Entry],
@@ -209,7 +207,7 @@ private struct Answering {
         var aliases: [NameserverMachine.Alias] = []
         let type = query.question.type
         if type != .cname, type != .any {
-            // A query for another type than CNAME is about the target of the alias.
+            // Unless the query is for the CNAME itself, follow the CNAME to its target.
             while let alias = entries.first(where: { $0.data.type == .cname }), let target = alias.target {
                 guard aliases.count < NameserverMachine.maximumAliases else { return refusal(.serverFailure) }
                 aliases.append(NameserverMachine.Alias(owner: owner, data: alias.data))
@@ -237,14 +235,14 @@ private struct Answering {
         _ zone: borrowing Zone,
         to builder: inout DNSResponseBuilder
     ) {
-        // One type of record answers ANY (RFC 8482, section 4.1): all of them would be of use to attackers alone.
+        // Answer ANY with a single record type (RFC 8482, section 4.1), to limit amplification.
         let type = query.question.type == .any ? entries[0].data.type : query.question.type
         let found = entries.filter { $0.data.type == type }
         guard !found.isEmpty else {
             deny(name, in: &builder)
             return
         }
-        // Replicas take turns at being first; the query's random id decides.
+        // Rotate the records, using the query's random ID as the offset.
         let first = Int(query.header.id) % found.count
         for entry in found[first...] + found[..<first] where !builder.answer(entry.data, owner: owner) { return }
         guard type == .srv || type == .mx else { return }
@@ -258,13 +256,13 @@ private struct Answering {
 }
 
 extension DNSName {
-    /// Whether ``ofService(in:)`` may find something; most names of the world end here.
+    /// Whether ``ofService(in:)`` could match. This quick check rules out most external names.
     fileprivate var mayBeShort: Bool {
         let last = lastLabel
         return last == 1 || wire[last].isDigit || wire[1] == UInt8(ascii: "_") || wire.starts(with: Self.tasksLabel)
     }
 
-    /// Where the text of the last label begins.
+    /// The offset of the last label's text.
     private var lastLabel: Int {
         var (index, last) = (0, 1)
         while wire[index] != 0 {
@@ -274,8 +272,7 @@ extension DNSName {
         return last
     }
 
-    /// The full name of a service, or of a replica, of an app by its short one: `redis`, `redis.0`, `tasks.redis`,
-    /// `_site._tcp.redis`.
+    /// Expands a short name such as `redis`, `redis.0`, `tasks.redis` or `_site._tcp.redis` to its full name in `app`.
     func ofService(in app: String) -> DNSName? {
         let labels = labels
         var short = labels.drop { $0.first == UInt8(ascii: "_") }
@@ -292,7 +289,7 @@ extension DNSName {
         return wire.count <= Self.maximumBytes ? DNSName(wire: wire) : nil
     }
 
-    /// This name below another; nil if it is too long.
+    /// Returns this name with `other` appended, or nil if the result is too long.
     func followed(by other: DNSName) -> DNSName? {
         let wire = wire.dropLast() + other.wire
         return wire.count <= Self.maximumBytes ? DNSName(wire: Array(wire)) : nil

@@ -1,6 +1,6 @@
 import StellarCore
 
-/// ``NameserverMachine`` with the zone and the settings of one nameserver, for any thread.
+/// A thread-safe wrapper that binds ``NameserverMachine`` to one nameserver's zone and settings.
 struct QueryRules: Sendable {
     let configuration: NameserverConfiguration
     let sources: NameserverSources
@@ -18,7 +18,7 @@ struct QueryRules: Sendable {
         return NameserverMachine.Client(address: address, isStranger: !isServed)
     }
 
-    /// - Parameter apps: the app of the container with an address.
+    /// - Parameter apps: Returns the app of the container that has an address.
     func decide(
         _ bytes: [UInt8],
         _ client: NameserverMachine.Client,

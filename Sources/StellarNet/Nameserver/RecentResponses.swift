@@ -1,20 +1,20 @@
-/// Responses that were just given: many clients ask the same, and again at once.
+/// A short-lived cache of encoded responses, for queries that repeat in quick succession.
 ///
-/// Pure. A response is given again until the zone changes; one of another server for a second at most, so that its times to
-/// live are right.
+/// Any change to the zone invalidates the cache. Upstream responses are reused for at most a second, so that their TTLs
+/// stay accurate.
 struct RecentResponses {
     static let lifetime = Duration.seconds(1)
-    /// Of records of the zone, whose times to live do not count down.
+    /// The lifetime of responses from the zone, whose TTLs do not count down.
     static let zoneLifetime = Duration.seconds(60)
-    /// Queries can differ in each byte, as those with cookies do (RFC 7873). A thousand names in 8 forms need less.
+    /// Bounds the cache, because queries with cookies can all differ (RFC 7873). Fits 1,000 names in 8 variants each.
     static let maximumCount = 8192
 
     private var responses: [Key: (bytes: [UInt8], end: ContinuousClock.Instant)] = [:]
-    /// Of the zone that they are from.
+    /// The zone version that the responses came from.
     private var version = 0
 
-    /// - Parameter version: of the zone.
-    /// - Returns: the response with the query's id; nil without one.
+    /// - Parameter version: The zone's current version.
+    /// - Returns: The cached response with the query's ID, or nil on a cache miss.
     func response(to query: [UInt8], version: Int, now: ContinuousClock.Instant) -> [UInt8]? {
         guard query.count > DNSHeader.byteCount, version == self.version, let known = responses[Key(query: query)],
             now < known.end
@@ -24,7 +24,7 @@ struct RecentResponses {
         return bytes
     }
 
-    /// Keeps a response of more than a header.
+    /// Stores a response, unless it consists of only a header.
     mutating func store(
         _ response: [UInt8],
         to query: [UInt8],
@@ -38,7 +38,7 @@ struct RecentResponses {
         responses[Key(query: query)] = (response, now + (isOfZone ? Self.zoneLifetime : Self.lifetime))
     }
 
-    /// A query without its id, which is in the first two bytes. An array would be hashed byte by byte.
+    /// A query, compared without its two-byte ID. Hashed in one pass, because `Array` hashes byte by byte.
     private struct Key: Hashable {
         var query: [UInt8]
 

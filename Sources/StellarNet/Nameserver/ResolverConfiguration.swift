@@ -13,7 +13,7 @@ package struct DNSUpstream: Sendable, Hashable, CustomStringConvertible {
         self.port = port
     }
 
-    /// Reads `1.1.1.1`, `1.1.1.1:53`, `::1` and `[::1]:53`; nil for anything else, names too.
+    /// Parses `1.1.1.1`, `1.1.1.1:53`, `::1` or `[::1]:53`. Returns nil for anything else, including host names.
     package init?(_ text: String) {
         if let close = text.firstIndex(of: "]"), text.first == "[" {
             let rest = text[text.index(after: close)...]
@@ -39,13 +39,13 @@ package struct DNSUpstream: Sendable, Hashable, CustomStringConvertible {
         host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
     }
 
-    /// Distinguishes an IPv6 address from a name; the system decides when it is used.
+    /// Whether the text looks like an IPv6 address rather than a name. It is fully validated only when used.
     private static func isIPv6(_ text: String) -> Bool {
         let parts = text.split(separator: "%", maxSplits: 1, omittingEmptySubsequences: false)
         guard let address = parts.first, address.utf8.count(where: { $0 == UInt8(ascii: ":") }) >= 2 else {
             return false
         }
-        // Behind the percent sign: the interface of a link-local address, whose name has no character that ends the address.
+        // The zone after the percent sign names an interface, and must not contain delimiters.
         let isZone = parts.count == 1 || !parts[1].isEmpty && parts[1].allSatisfy { $0.isASCII && isNamePart($0) }
         return isZone && address.allSatisfy { $0.isASCII && ($0.isHexDigit || $0 == ":" || $0 == ".") }
     }
@@ -60,20 +60,20 @@ package struct DNSUpstream: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// How a host resolves names (resolv.conf(5)).
+/// A host's resolver settings (resolv.conf(5)).
 package struct HostResolution: Sendable, Hashable {
-    /// The upstream server of a host that names none.
+    /// The upstream server to use if the host configures none.
     package static let fallback = DNSUpstream(host: "1.1.1.1")
     /// resolv.conf(5) reads three (`MAXNS`).
     private static let maximumServers = 3
-    /// glibc reads any number, musl 256 bytes; more than a few make each unknown name slow.
+    /// glibc has no limit and musl allows 256 bytes, but each extra domain slows down lookups of unknown names.
     private static let maximumDomains = 6
 
-    /// In this order; never empty.
+    /// The upstream servers, in order. Never empty.
     package var servers: [DNSUpstream]
-    /// The domains in which names without a dot are searched.
+    /// The search domains for names without a dot.
     package var domains: [String] = []
-    /// The same, in lower case.
+    /// ``domains``, parsed and lowercased.
     var search: [DNSName] = []
 
     package init(servers: [DNSUpstream], domains: [String] = []) {
@@ -85,8 +85,8 @@ package struct HostResolution: Sendable, Hashable {
         }
     }
 
-    /// Reads the text of a resolv.conf, without `ownAddress`: a host that queries its containers' nameserver must not get the
-    /// query back. Where no server is left, it is 1.1.1.1.
+    /// Parses a resolv.conf file. Skips `ownAddress`, which would cause a forwarding loop, and falls back to 1.1.1.1 if
+    /// no server is left.
     package init(resolvConf text: String, excluding ownAddress: IPv4Address? = nil) {
         var servers: [DNSUpstream] = []
         var domains: [String] = []
@@ -98,7 +98,7 @@ package struct HostResolution: Sendable, Hashable {
                 let server = DNSUpstream(host: words[1])
                 guard DNSUpstream(server.host) == server, server.host != ownAddress?.description else { continue }
                 if !servers.contains(server) { servers.append(server) }
-            // The last of these lines counts.
+            // The last `search` or `domain` line wins.
             case "search": domains = Array(words.dropFirst())
             case "domain": domains = [words[1]]
             default: continue
@@ -124,9 +124,9 @@ package struct ClientResolution: Sendable, Hashable, Codable {
     }
 }
 
-/// How the host itself resolves names, also after its network has changed (DHCP, a VPN).
+/// Provides the host's current resolver settings, which DHCP or a VPN can change at any time.
 package final class HostResolvers: Sendable {
-    /// How old it can be. Reading the few lines takes some microseconds.
+    /// How long the settings are cached. Reading the file takes a few microseconds.
     static let maximumAge = Duration.seconds(2)
 
     private let path: String
@@ -139,7 +139,7 @@ package final class HostResolvers: Sendable {
         self.ownAddress = ownAddress
     }
 
-    /// A missing file counts as empty.
+    /// Returns the current settings. A missing file is treated as empty.
     package func current(now: ContinuousClock.Instant = .now) -> HostResolution {
         known.withLock { known in
             if let known, now - known.time < Self.maximumAge { return known.resolution }

@@ -6,26 +6,26 @@ final class StreamClientHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
-    /// Connections at one time; each costs a descriptor and some kilobytes.
+    /// The maximum number of open connections. Each uses a descriptor and a few kilobytes.
     static let maximumConnections = 128
-    /// Of one client. A resolver needs one.
+    /// The maximum number of connections per client. A resolver needs only one.
     static let maximumConnectionsOfOne = 16
-    /// Queries of one connection that wait for upstream servers.
+    /// The maximum number of queries per connection that wait for upstream servers.
     static let maximumWaiting = 32
-    /// RFC 7766, section 6.2.3: seconds, not minutes. A client that sends a query byte by byte has no longer.
+    /// RFC 7766, section 6.2.3, recommends seconds. Sending a query slowly does not extend the timeout.
     static let idleTimeout = TimeAmount.seconds(10)
-    /// Responses that the client has not read; beyond `high` the connection ends.
+    /// Limits the responses that the client has not read. The connection is closed above `high`.
     static let unsentBytes = ChannelOptions.Types.WriteBufferWaterMark(low: 128 << 10, high: 1 << 20)
 
     private let resolver: NameserverDriver
-    private let connections: NIOLoopBoundBox<ClientShares>
+    private let connections: NIOLoopBoundBox<ClientQuota>
     private var framing = StreamFraming()
     private var waiting = 0
     private var isCounted = false
     private var client: IPv4Address?
     private var idleTimer: Scheduled<Void>?
 
-    init(_ resolver: NameserverDriver, connections: NIOLoopBoundBox<ClientShares>) {
+    init(_ resolver: NameserverDriver, connections: NIOLoopBoundBox<ClientQuota>) {
         self.resolver = resolver
         self.connections = connections
     }

@@ -1,6 +1,6 @@
 import NIOCore
 
-/// Splits a TCP stream into messages: each follows its length in two bytes (RFC 1035, section 4.2.2).
+/// Splits a TCP stream into messages, each with a two-byte length prefix (RFC 1035, section 4.2.2).
 struct StreamFraming {
     private var buffer = ByteBuffer()
 
@@ -15,7 +15,7 @@ struct StreamFraming {
         buffer.writeBuffer(&bytes)
     }
 
-    /// The next whole message; nil while there is none.
+    /// Returns the next complete message, if any.
     mutating func next() -> [UInt8]? {
         guard let length = buffer.getInteger(at: buffer.readerIndex, as: UInt16.self) else { return nil }
         guard buffer.readableBytes >= 2 + Int(length) else { return nil }
@@ -23,7 +23,7 @@ struct StreamFraming {
         return buffer.readBytes(length: Int(length))
     }
 
-    /// A message behind its length.
+    /// Returns the message with its length prefix.
     static func framed(_ message: [UInt8]) -> ByteBuffer {
         var buffer = ByteBuffer()
         buffer.reserveCapacity(2 + message.count)

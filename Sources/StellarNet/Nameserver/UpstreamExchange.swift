@@ -1,11 +1,13 @@
 import NIOCore
 import NIOPosix
 
-/// Sends one query to one upstream server, on a socket of its own: a fresh port for each query is half of what a forger has to
-/// guess (RFC 5452, section 9.2), and a connected socket takes datagrams from that server alone.
+/// Sends one query to one upstream server on a new socket.
+///
+/// A new source port for each query makes forgery harder (RFC 5452, section 9.2), and a connected socket accepts
+/// datagrams only from that server.
 enum UpstreamExchange {
-    /// Sends the query, and passes each message that arrives to `accept` until that returns true. The future fails when the
-    /// server cannot be reached, closes the connection, or the time is over. All runs on `eventLoop`.
+    /// Sends the query and passes each response to `accept` until it returns true. The future fails if the server is
+    /// unreachable, closes the connection or times out. Runs on `eventLoop`.
     static func run(
         _ bytes: [UInt8],
         to server: DNSUpstream,

@@ -1,10 +1,10 @@
-/// A query as upstream servers get it. Clients whose queries are equal here share one exchange.
+/// A query to send upstream. Clients with equal upstream queries share one exchange.
 struct UpstreamQuery: Hashable, Sendable {
-    /// Its name in lower case.
+    /// The question, with its name lowercased.
     let question: DNSQuestion
-    /// The client's wish to see or check signatures: AD and CD (RFC 4035, section 3.2).
+    /// The client's DNSSEC flags, AD and CD (RFC 4035, section 3.2).
     private let flags: UInt16
-    /// With an OPT record (RFC 6891).
+    /// Whether the query has an OPT record (RFC 6891).
     private let isExtended: Bool
     private let wantsSignatures: Bool
     /// The client's own upstream servers; empty for the host's. Clients with different servers never share responses.
@@ -33,7 +33,7 @@ struct UpstreamQuery: Hashable, Sendable {
             && echoed.classNumber == question.classNumber
     }
 
-    /// The message for a server.
+    /// Encodes the query.
     func message(id: UInt16) -> [UInt8] {
         var writer = DNSWriter(capacity: 64)
         writer.append(id)
@@ -56,7 +56,7 @@ struct UpstreamQuery: Hashable, Sendable {
     }
 }
 
-/// A client whose query was forwarded; makes its response from the outcome.
+/// A client whose query was forwarded. Builds its response from the upstream outcome.
 struct ForwardedClient: Sendable {
     let query: DNSQuery
     /// Whether the client uses TCP.
@@ -82,7 +82,7 @@ struct ForwardedClient: Sendable {
         return bytes
     }
 
-    /// The server's message under the client's id, with the client's upper and lower case.
+    /// Returns the server's response with the client's query ID and original case.
     private func relayed(_ bytes: [UInt8]) -> [UInt8] {
         guard bytes.count <= query.limit(overStream: overStream) else { return joined(bytes) ?? truncated() }
         var reader = DNSReader(bytes)
@@ -100,7 +100,7 @@ struct ForwardedClient: Sendable {
         return response
     }
 
-    /// Our aliases followed by the server's records, with uncompressed names: as many as fit.
+    /// Returns the zone's CNAMEs followed by as many of the server's records as fit, with names decompressed.
     private func joined(_ bytes: [UInt8]) -> [UInt8]? {
         guard let message = try? DNSMessage(bytes) else { return nil }
         var builder = DNSResponseBuilder(query, overStream: overStream)

@@ -1,19 +1,19 @@
 package import StellarCore
 
-/// The nameserver's own records, by owner name. A change costs what it changes, however many other records there are.
+/// The nameserver's own records, indexed by owner name. The cost of an update does not depend on the zone's size.
 ///
-/// The records that people made hide those of containers with the same owner name.
+/// User-created records hide container records with the same owner name.
 package struct Zone: Sendable {
     /// The domain of all names of containers; queries for names below it are never forwarded.
     static let domain = DNSName(wire: [7] + Array("stellar".utf8) + [0])
     /// The nameserver itself, as its domain's NS record names it.
     static let server = DNSName(wire: [2] + Array("ns".utf8) + domain.wire)
 
-    /// Whose records are replaced together.
+    /// The origin of a group of records that are replaced together.
     package enum Source: Sendable, Hashable, Codable {
-        /// What people made for this name.
+        /// The user-created records for this name.
         case name(String)
-        /// A replica on a node. While it moves, it may be on two.
+        /// A replica on a node. A replica that is moving can be on two nodes at once.
         case replica(ContainerID, node: String)
         /// This node's address for the service with this DNS name. It hides the A records of the service's replicas.
         case service(String)
@@ -23,7 +23,7 @@ package struct Zone: Sendable {
     struct Owned: Sendable {
         var owner: DNSName
         var data: DNSRecordData
-        /// Where it points, for the additional section, and to follow a CNAME.
+        /// The name that the record points to, used for the additional section and to follow CNAMEs.
         var target: DNSName?
     }
 
@@ -38,23 +38,23 @@ package struct Zone: Sendable {
 
     private var made: [DNSName: [Entry]] = [:]
     private var replicas: [DNSName: [Entry]] = [:]
-    /// How many owner names are at or below a name: all of these exist (RFC 8020).
+    /// The number of owner names at or below each name. Every name in this table exists (RFC 8020).
     private var present: [DNSName: Int] = [:]
     /// The owner names of a source's records.
     private var owners: [Source: [DNSName]] = [:]
-    /// The names of services, which exist also while no replica runs.
+    /// The service names of each app. They exist even while no replica is running.
     private var services: [String: [DNSName]] = [:]
     /// For each alias, the full name of the service that it stands for in each app.
     private(set) var aliases: [DNSName: [String: DNSName]] = [:]
-    /// Wildcards are rare: without one no query looks for them.
+    /// The number of wildcard records. Lookups skip the wildcard search if it is 0.
     private var wildcards = 0
     /// Grows with each change.
     package private(set) var version = 0
 
-    /// The addresses of all containers: other nameservers know none of them.
+    /// The container subnets. Reverse lookups in them are never forwarded.
     package var subnets: [IPv4Subnet]
 
-    /// - Parameter subnets: the addresses of all containers.
+    /// - Parameter subnets: The container subnets.
     package init(subnets: [IPv4Subnet] = []) {
         self.subnets = subnets
         exists(Self.domain, 1)
@@ -62,7 +62,7 @@ package struct Zone: Sendable {
 
     /// Replaces the records of a source.
     ///
-    /// - Returns: The records that are left out, and why: DNS cannot express their name or value.
+    /// - Returns: The records that were skipped because their name or value is invalid, each with the reason.
     @discardableResult
     package mutating func set(_ records: [Record], of source: Source) -> [(record: Record, reason: String)] {
         var rejected: [(record: Record, reason: String)] = []
@@ -118,7 +118,7 @@ package struct Zone: Sendable {
         version = next
     }
 
-    /// Sets the names of an app's services; none where it was deleted.
+    /// Sets the names of an app's services. Pass an empty list for a deleted app.
     package mutating func setServices(_ names: [String], of app: String) {
         let new = names.compactMap { DNSName($0)?.lowercased }
         guard services[app] ?? [] != new else { return }
@@ -154,7 +154,7 @@ package struct Zone: Sendable {
 
     // MARK: - Lookups, all in lower case
 
-    /// The records of a name, also those of a wildcard that covers it (RFC 4592); nil without any.
+    /// Returns the records of a name or of a wildcard that covers it (RFC 4592), or nil if there are none.
     func entries(_ name: DNSName) -> [Entry]? {
         if let found = made[name] { return found }
         if let found = replicas[name] {
@@ -175,13 +175,13 @@ package struct Zone: Sendable {
         return name.parent
     }
 
-    /// Whether people made records for the name.
+    /// Whether the name has user-created records.
     func isMade(_ name: DNSName) -> Bool { made[name] != nil }
 
     /// Whether a name or one below it has records, or is the name of a service.
     func exists(_ name: DNSName) -> Bool { present[name] != nil || service(listedBy: name) != nil }
 
-    /// Whether the name is that of a container's address.
+    /// Whether the name is the reverse name of a container address.
     func hasAddress(reverse name: DNSName) -> Bool {
         guard let address = IPv4Address(reverse: name) else { return false }
         return subnets.contains { $0.contains(address) }

@@ -6,18 +6,18 @@ struct RecordRejection: Error, Hashable {
     var reason: String
 }
 
-/// Turns records into what the nameserver sends.
+/// Converts records to DNS wire format.
 enum ZoneRecords {
-    /// Protocols that also get an SRV owner with `_tcp`: an HTTP endpoint is reached over TCP, and `_tcp` is the form of
-    /// RFC 2782; clients of the original use `_http`.
+    /// Protocols whose SRV records are also published under `_tcp`, the form in RFC 2782. Clients of the original
+    /// Stellar use `_http`.
     private static let overTCP: Set<String> = ["http", "unknown", ""]
-    /// A record's data is limited to 65,535 bytes, and a message to as many.
+    /// Stays well below the limit of 65,535 bytes, which applies to both a record and the whole message.
     private static let maximumTextBytes = 32 * 1024
 
-    /// - Returns: One record; an SRV record under the owner name of each of its protocols.
+    /// - Returns: One record or, for SRV, one record per protocol.
     static func owned(_ record: Record) throws(RecordRejection) -> [Zone.Owned] {
         guard let owner = DNSName(record.name)?.lowercased, owner != .root else {
-            throw RecordRejection(reason: "\"\(record.name)\" is not a domain name")
+            throw RecordRejection(reason: "invalid DNS name \"\(record.name)\"")
         }
         let ttl = record.timeToLive
         func one(_ type: DNSType, _ bytes: [UInt8], target: DNSName? = nil) -> [Zone.Owned] {
@@ -40,7 +40,7 @@ enum ZoneRecords {
             return one(.mx, [UInt8(preference >> 8), UInt8(preference & 0xff)] + host.wire, target: host)
         case .caa:
             guard let bytes = authorization(record.value) else {
-                throw rejection(record, "such as '0 issue \"letsencrypt.org\"'")
+                throw rejection(record, "a CAA value such as '0 issue \"letsencrypt.org\"'")
             }
             return one(.caa, bytes)
         case .srv: return try service(record, owner)
@@ -48,11 +48,11 @@ enum ZoneRecords {
     }
 
     private static func rejection(_ record: Record, _ expected: String) -> RecordRejection {
-        RecordRejection(reason: "value \"\(record.value)\" of \(record.name) is not \(expected)")
+        RecordRejection(reason: "invalid value \"\(record.value)\" for \(record.name): expected \(expected)")
     }
 
     private static func target(_ record: Record) throws(RecordRejection) -> DNSName {
-        guard let target = DNSName(record.value), target != .root else { throw rejection(record, "a domain name") }
+        guard let target = DNSName(record.value), target != .root else { throw rejection(record, "a DNS name") }
         return target
     }
 
@@ -75,15 +75,14 @@ enum ZoneRecords {
         for transport in transports {
             let prefix = DNSName("_\(options.service)._\(transport)")?.lowercased
             guard let prefix, prefix.labels.count == 2, let full = prefix.followed(by: owner) else {
-                throw rejection(record, "the value of a service \"\(options.service)\" that is a DNS label")
+                throw rejection(record, "the service name \"\(options.service)\" to be a valid DNS label")
             }
             records.append(Zone.Owned(owner: full, data: data, target: target.lowercased))
         }
         return records
     }
 
-    /// TXT data: strings of at most 255 bytes with their lengths (RFC 1035, section 3.3.14); a long text is cut into
-    /// several, which clients join.
+    /// Encodes TXT data as length-prefixed strings of at most 255 bytes (RFC 1035, section 3.3.14). Clients join them.
     private static func strings(_ text: String) -> [UInt8] {
         var bytes: [UInt8] = []
         var rest = Array(text.utf8.prefix(maximumTextBytes))[...]
@@ -101,7 +100,7 @@ enum ZoneRecords {
         return inet_pton(AF_INET6, address, &bytes) == 1 ? bytes : nil
     }
 
-    /// `10 mail.example` or `mail.example`, preference 0.
+    /// Parses an MX value: `10 mail.example`, or `mail.example` for preference 0.
     private static func mailHost(_ value: String) -> (preference: UInt16, host: DNSName)? {
         let parts = value.split(separator: " ")
         guard let last = parts.last, parts.count <= 2, let host = DNSName(String(last)) else { return nil }
@@ -109,7 +108,7 @@ enum ZoneRecords {
         return UInt16(parts[0]).map { ($0, host) }
     }
 
-    /// `0 issue "letsencrypt.org"`: flags, tag and value (RFC 8659, section 4.1).
+    /// Encodes a CAA value such as `0 issue "letsencrypt.org"`: flags, tag and value (RFC 8659, section 4.1).
     private static func authorization(_ value: String) -> [UInt8]? {
         let parts = value.split(separator: " ", maxSplits: 2, omittingEmptySubsequences: true)
         guard parts.count == 3, let flags = UInt8(parts[0]), (1...15).contains(parts[1].utf8.count),

@@ -1,9 +1,9 @@
 import Glibc
 import StellarSystem
 
-/// The file operations of networking. All block: call them on ``BlockingThreads``.
+/// File operations for the networking code. They all block, so call them on ``BlockingThreads``.
 enum FileSystem {
-    /// `mkdir -p`, mode 0711: other users may pass through, and not list.
+    /// Like `mkdir -p`, with mode 0711, so other users can traverse the directories but not list them.
     static func makeDirectories(_ path: String) throws(SystemCallError) {
         guard mkdir(path, 0o711) != 0 else { return }
         let failure = errno
@@ -26,7 +26,7 @@ enum FileSystem {
         return text
     }
 
-    /// Writes to a file that exists, in one call, as sysctl files want it.
+    /// Writes to an existing file in one system call, as sysctl files require.
     static func write(_ text: String, to path: String) throws(SystemCallError) {
         let file = open(path, O_WRONLY | O_CLOEXEC)
         guard file >= 0 else { throw SystemCallError(errno, "open \(path)") }
@@ -37,7 +37,7 @@ enum FileSystem {
         }
     }
 
-    /// The names in a directory, sorted; empty when there is none.
+    /// Returns the sorted names in a directory, or an empty list if it does not exist.
     static func names(in directory: String) throws(SystemCallError) -> [String] {
         guard let stream = opendir(directory) else {
             if errno == ENOENT { return [] }
@@ -57,8 +57,8 @@ enum FileSystem {
     /// The inode of a namespace of a process, which is the same for all processes in it (namespaces(7)).
     ///
     /// - Parameters:
-    ///   - kind: `mnt`, `net`.
-    ///   - process: its id, or `self`.
+    ///   - kind: The namespace type, such as `mnt` or `net`.
+    ///   - process: A process ID, or `self`.
     static func namespace(_ kind: String, of process: String) throws(SystemCallError) -> UInt64 {
         var information = stat()
         let path = "/proc/\(process)/ns/\(kind)"
@@ -72,20 +72,20 @@ enum FileSystem {
         return access(path, X_OK) == 0
     }
 
-    /// Removes a file; a missing one is fine.
+    /// Removes a file if it exists.
     static func remove(_ path: String) throws(SystemCallError) {
         guard unlink(path) == 0 || errno == ENOENT || errno == ENOTDIR else {
             throw SystemCallError(errno, "remove \(path)")
         }
     }
 
-    /// Removes a directory and the plain files in it; a missing one is fine.
+    /// Removes a directory and the regular files in it, if it exists.
     static func removeDirectory(_ path: String) throws(SystemCallError) {
         for name in try names(in: path) { try remove("\(path)/\(name)") }
         guard rmdir(path) == 0 || errno == ENOENT else { throw SystemCallError(errno, "remove directory \(path)") }
     }
 
-    /// Replaces a file in one step: a reader sees the old content or the new.
+    /// Replaces a file atomically.
     static func replace(_ path: String, with bytes: [UInt8]) throws(SystemCallError) {
         do {
             try FileReplacement.replace(path, with: bytes, mode: 0o600)

@@ -7,7 +7,7 @@ enum MountTable {
         var isShared: Bool
     }
 
-    /// Decodes the table; undecodable lines are left out.
+    /// Parses the table, skipping malformed lines.
     static func parse(_ text: String) -> [Mount] {
         text.split(separator: "\n").compactMap { line in
             let fields = line.split(separator: " ")
@@ -17,7 +17,8 @@ enum MountTable {
         }
     }
 
-    /// The mount of `path`: the one with the longest point; of several on one point the last, which covers the others.
+    /// Returns the mount that contains `path`: the longest matching mount point, and the topmost if several are
+    /// stacked.
     static func mount(holding path: String, in mounts: [Mount]) -> Mount? {
         var best: Mount?
         for mount in mounts where covers(mount.point, path) {

@@ -7,8 +7,8 @@ import StellarSystem
 /// A container's namespace lives at `<state>/ns/<id>/net`: it outlasts the container's processes, so that a restarted
 /// container keeps its address.
 package enum NetworkNamespace {
-    /// Makes a namespace with its loopback interface up and binds it at `path`, with parent directories. Keeps a namespace that
-    /// is bound there.
+    /// Creates a namespace with loopback up and bind-mounts it at `path`, creating parent directories. Does nothing if
+    /// a namespace is already mounted there.
     package static func create(at path: String) async throws {
         try await BlockingThreads.run { try createNow(at: path) }
     }
@@ -18,22 +18,22 @@ package enum NetworkNamespace {
         try await BlockingThreads.run { try existsNow(at: path) }
     }
 
-    /// Unbinds the namespace and removes the file; what is missing is fine. The kernel frees the namespace and the
-    /// interfaces in it when its last process has ended.
+    /// Unmounts the namespace and removes the file, if they exist. The kernel frees the namespace and its interfaces
+    /// when its last process exits.
     package static func delete(at path: String) async throws {
         try await BlockingThreads.run { try deleteNow(at: path) }
     }
 
-    /// Prepares `directory` for namespaces: an unmount in it reaches the copies in other mount namespaces, so that the kernel
-    /// frees a deleted namespace at once. On a shared mount (anywhere under systemd) it only makes the directory; elsewhere it
-    /// makes the directory a shared mount of its own.
+    /// Creates `directory` and makes it a shared mount, unless it is already on one (as it always is under systemd).
+    ///
+    /// Unmounts then propagate to other mount namespaces, so the kernel frees a deleted namespace immediately.
     static func prepareDirectoryNow(_ directory: String) throws {
         try FileSystem.makeDirectories(directory)
         let mounts = MountTable.parse(try HostMounts.run { try FileSystem.read("/proc/thread-self/mountinfo") })
         guard MountTable.mount(holding: directory, in: mounts)?.isShared != true else { return }
-        // The daemon would not see the namespaces that it makes.
+        // Without propagation, a daemon with private mounts would not see the namespaces that it creates.
         if HostMounts.areSeparate {
-            throw SystemCallError(EINVAL, "use \(directory), which is on no shared mount of the host")
+            throw SystemCallError(EINVAL, "use \(directory), which is not on a shared mount on the host")
         }
         try SystemCallError.check(CStellar_mount_shared(directory), "make \(directory) a shared mount")
     }
@@ -59,9 +59,10 @@ package enum NetworkNamespace {
         }
     }
 
-    /// Makes a namespace that a new user namespace owns, in place of any other: runc before 1.2 enters no other for `exec`.
+    /// Creates a network namespace owned by a new user namespace, replacing any existing one. runc before 1.2 needs
+    /// this ownership for `exec`.
     ///
-    /// - Parameter map: a line of uid_map, for users and groups (user_namespaces(7)).
+    /// - Parameter map: A line of `uid_map`, used for both users and groups (user_namespaces(7)).
     static func createNow(at path: String, owner: String, map: String) throws {
         for path in [path, owner] {
             try deleteNow(at: path)
@@ -98,7 +99,7 @@ package enum NetworkNamespace {
     }
 
     static func deleteNow(at path: String) throws {
-        // An interrupted and repeated create may have bound twice; EINVAL: nothing is mounted.
+        // A retried create may have mounted twice, so unmount until EINVAL reports that nothing is left.
         while true {
             let result = try HostMounts.run { CStellar_unmount(path) }
             if result == -EINVAL || result == -ENOENT || result == -ENOTDIR { break }

@@ -7,7 +7,7 @@ package struct InterfaceAddress: Sendable, Hashable, CustomStringConvertible {
     /// The interface's index.
     package var link: Int32
     package var address: IPv4Address
-    /// Leading bits shared by the neighbours, 0 to 32.
+    /// The prefix length, from 0 to 32.
     package var prefixLength: Int
 
     /// The network of the link; nil for an invalid prefix length.
@@ -26,7 +26,7 @@ package struct InterfaceAddress: Sendable, Hashable, CustomStringConvertible {
         self.prefixLength = prefixLength
     }
 
-    /// nil for other families and messages.
+    /// Returns nil unless the message describes an IPv4 address.
     init?(_ message: NetlinkMessage) throws(NetlinkFormatError) {
         guard message.header.type == RTM_NEWADDR else { return nil }
         var reader = NetlinkReader(message.payload)
@@ -42,14 +42,14 @@ package struct InterfaceAddress: Sendable, Hashable, CustomStringConvertible {
     }
 }
 
-/// The requests about addresses, as messages.
+/// Builds netlink requests for addresses.
 enum AddressRequest {
     /// `ip -4 address show`
     static func list() -> NetlinkMessageBuilder {
         request(Int(RTM_GETADDR), InterfaceAddress(link: 0, address: IPv4Address(rawValue: 0), prefixLength: 0))
     }
 
-    /// `ip address add ADDRESS/PREFIX broadcast + dev LINK`, refused when it is there.
+    /// `ip address add ADDRESS/PREFIX broadcast + dev LINK`. Fails if the address exists.
     static func add(_ address: InterfaceAddress) -> NetlinkMessageBuilder {
         var message = request(Int(RTM_NEWADDR), address, flags: NLM_F_CREATE | NLM_F_EXCL)
         let octets = address.address.octets
@@ -81,7 +81,7 @@ enum AddressRequest {
 }
 
 extension IPv4Address {
-    /// From four bytes in network order; nil for another count.
+    /// Creates an address from four bytes in network order. Returns nil for any other count.
     init?(octets: some Collection<UInt8>) {
         guard octets.count == 4 else { return nil }
         self.init(rawValue: octets.reduce(0) { $0 << 8 | UInt32($1) })

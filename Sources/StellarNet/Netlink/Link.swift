@@ -7,27 +7,27 @@ package struct Link: Sendable, Hashable {
     package var name: String
     /// `bridge`, `veth`, `vxlan`, …; nil for hardware and loopback (`IFLA_INFO_KIND`).
     package var kind: String?
-    /// The bridge it is plugged into (`IFLA_MASTER`).
+    /// The index of the bridge that the interface is attached to (`IFLA_MASTER`).
     package var master: Int32?
-    /// Largest packet, in bytes.
+    /// The MTU in bytes.
     package var mtu: UInt32
-    /// Whether it is switched on (`IFF_UP`), which says nothing about the cable.
+    /// Whether the interface is administratively up (`IFF_UP`), regardless of carrier.
     package var isUp: Bool
     /// Whether packets can pass: it is up and has a carrier (`IFF_RUNNING`).
     package var isRunning: Bool
-    /// The link layer's address, six bytes on Ethernet.
+    /// The link-layer address, six bytes on Ethernet.
     package var hardwareAddress: [UInt8]
     /// The tunnel of a VXLAN device.
     package var vxlan: VXLANTunnel?
 
     /// `IFF_UP` of `enum net_device_flags`, linux/if.h.
     static let upFlag: UInt32 = 1
-    /// `IFF_RUNNING` of the same.
+    /// `IFF_RUNNING` of `enum net_device_flags`.
     static let runningFlag: UInt32 = 1 << 6
     /// The longest name: `IFNAMSIZ` (linux/if.h) less the zero byte.
     package static let maximumNameBytes = 15
 
-    /// nil for other messages than those that an interface is there, or gone.
+    /// Returns nil unless the message is `RTM_NEWLINK` or `RTM_DELLINK`.
     init?(_ message: NetlinkMessage) throws(NetlinkFormatError) {
         guard message.header.type == RTM_NEWLINK || message.header.type == RTM_DELLINK else { return nil }
         var reader = NetlinkReader(message.payload)
@@ -50,7 +50,7 @@ package struct Link: Sendable, Hashable {
     }
 }
 
-/// The requests about interfaces, as messages.
+/// Builds netlink requests for interfaces.
 enum LinkRequest {
     /// `ip link show`
     static func list() -> NetlinkMessageBuilder {
@@ -64,7 +64,7 @@ enum LinkRequest {
         return message
     }
 
-    /// `ip link add NAME type bridge`, refused when the name is taken.
+    /// `ip link add NAME type bridge`. Fails if the name is in use.
     static func createBridge(_ name: String) -> NetlinkMessageBuilder {
         create(name, kind: "bridge")
     }

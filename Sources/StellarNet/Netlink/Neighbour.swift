@@ -43,8 +43,8 @@ package struct Neighbour: Sendable, Hashable {
     }
 }
 
-/// An entry of a VXLAN device's forwarding table: a link layer address, and the host behind which it is (the same `struct
-/// ndmsg`, of family `AF_BRIDGE`).
+/// An entry in a VXLAN device's forwarding table, which maps a MAC address to a remote host (`struct ndmsg` with family
+/// `AF_BRIDGE`).
 package struct ForwardingEntry: Sendable, Hashable {
     /// The device's index.
     package var link: Int32
@@ -57,7 +57,7 @@ package struct ForwardingEntry: Sendable, Hashable {
         self.remote = remote
     }
 
-    /// nil for entries without a host, which bridges have, and for other families.
+    /// Returns nil for other families, and for entries without a remote host, such as those of bridges.
     init?(_ message: NetlinkMessage) throws(NetlinkFormatError) {
         guard message.header.type == RTM_NEWNEIGH else { return nil }
         var reader = NetlinkReader(message.payload)
@@ -72,7 +72,7 @@ package struct ForwardingEntry: Sendable, Hashable {
     }
 }
 
-/// The requests about neighbours and forwarding entries, as messages.
+/// Builds netlink requests for neighbours and forwarding entries.
 enum NeighbourRequest {
     /// `ip neighbour replace ADDRESS lladdr HARDWARE dev LINK nud permanent`
     static func set(_ neighbour: Neighbour) -> NetlinkMessageBuilder {
@@ -124,7 +124,7 @@ enum NeighbourRequest {
         return message
     }
 
-    /// - Parameter isSelf: `NTF_SELF`: the device's own table, not that of a bridge it is plugged into.
+    /// - Parameter isSelf: Whether to use the device's own table instead of its bridge's (`NTF_SELF`).
     static func message(
         _ type: Int,
         family: UInt8,

@@ -2,10 +2,10 @@ import CStellarLinux
 
 /// The kernel's `struct nlmsghdr` (linux/netlink.h), 16 bytes, in the machine's byte order.
 struct NetlinkHeader: Hashable {
-    /// Of the header itself.
+    /// The size of the header.
     static let byteCount = 16
 
-    /// Of the whole message, this header included, without padding.
+    /// The length of the message, including this header and excluding padding.
     var length: UInt32
     var type: UInt16
     var flags: UInt16
@@ -20,7 +20,7 @@ struct NetlinkMessage: Hashable {
     var payload: ArraySlice<UInt8>
 }
 
-/// Rounds up: everything in netlink begins at a multiple of 4 bytes (`NLMSG_ALIGNTO`, `NLA_ALIGNTO`).
+/// Rounds up to netlink's 4-byte alignment (`NLMSG_ALIGNTO`, `NLA_ALIGNTO`).
 func netlinkAligned(_ count: Int) -> Int {
     (count + 3) & ~3
 }
@@ -62,7 +62,7 @@ struct NetlinkMessageBuilder {
         attribute(type, Array(string.utf8) + [0])
     }
 
-    /// An attribute that holds what `body` writes.
+    /// Appends an attribute that contains the attributes written by `body`.
     mutating func nested(_ type: Int, _ body: (inout NetlinkMessageBuilder) -> Void) {
         let start = bytes.count
         append(UInt16(0))
@@ -71,7 +71,7 @@ struct NetlinkMessageBuilder {
         store(UInt16(truncatingIfNeeded: bytes.count - start), at: start)
     }
 
-    /// The finished message under this sequence number.
+    /// Returns the encoded message with the given sequence number.
     func finished(sequence: UInt32, extraFlags: Int32 = 0) -> [UInt8] {
         var copy = self
         copy.store(UInt32(truncatingIfNeeded: bytes.count), at: 0)

@@ -1,6 +1,6 @@
 import CStellarLinux
 
-/// Bytes that are not a netlink message.
+/// A malformed netlink message.
 struct NetlinkFormatError: Error, Hashable, CustomStringConvertible {
     var description: String
 
@@ -9,7 +9,7 @@ struct NetlinkFormatError: Error, Hashable, CustomStringConvertible {
     }
 }
 
-/// Reads numbers off a slice, never beyond its end.
+/// Reads integers from a slice, with bounds checks.
 struct NetlinkReader {
     private(set) var rest: ArraySlice<UInt8>
 
@@ -20,7 +20,7 @@ struct NetlinkReader {
     /// The next number, in the machine's byte order.
     mutating func next<Number: FixedWidthInteger>(_: Number.Type = Number.self) throws(NetlinkFormatError) -> Number {
         let count = Number.bitWidth / 8
-        guard rest.count >= count else { throw NetlinkFormatError("\(rest.count) bytes where \(count) are needed") }
+        guard rest.count >= count else { throw NetlinkFormatError("expected \(count) bytes, got \(rest.count)") }
         var value: Number = 0
         withUnsafeMutableBytes(of: &value) { $0.copyBytes(from: rest.prefix(count)) }
         rest = rest.dropFirst(count)
@@ -28,7 +28,7 @@ struct NetlinkReader {
     }
 
     mutating func skip(_ count: Int) throws(NetlinkFormatError) {
-        guard rest.count >= count else { throw NetlinkFormatError("\(rest.count) bytes where \(count) are needed") }
+        guard rest.count >= count else { throw NetlinkFormatError("expected \(count) bytes, got \(rest.count)") }
         rest = rest.dropFirst(count)
     }
 }
@@ -49,7 +49,7 @@ enum NetlinkParser {
             )
             let length = Int(header.length)
             guard length >= NetlinkHeader.byteCount, length <= rest.count else {
-                throw NetlinkFormatError("a length of \(length) in \(rest.count) bytes")
+                throw NetlinkFormatError("invalid message length \(length) (\(rest.count) bytes available)")
             }
             let payload = rest.prefix(length).dropFirst(NetlinkHeader.byteCount)
             messages.append(NetlinkMessage(header: header, payload: payload))
@@ -58,8 +58,8 @@ enum NetlinkParser {
         return messages
     }
 
-    /// The attributes (`struct nlattr`) in `bytes`, by type; of several of one type the last. The flags that share the
-    /// type's field (`NLA_F_NESTED`, `NLA_F_NET_BYTEORDER`) are cleared.
+    /// Parses attributes (`struct nlattr`) and indexes them by type, ignoring the flags `NLA_F_NESTED` and
+    /// `NLA_F_NET_BYTEORDER`. If a type repeats, the last one wins.
     static func attributes(in bytes: ArraySlice<UInt8>) throws(NetlinkFormatError) -> [Int: ArraySlice<UInt8>] {
         var attributes: [Int: ArraySlice<UInt8>] = [:]
         var rest = bytes
@@ -69,7 +69,7 @@ enum NetlinkParser {
             let length = Int(try reader.next(UInt16.self))
             let type = Int(try reader.next(UInt16.self) & 0x3fff)
             guard length >= 4, length <= rest.count else {
-                throw NetlinkFormatError("an attribute of \(length) bytes in \(rest.count)")
+                throw NetlinkFormatError("invalid attribute length \(length) (\(rest.count) bytes available)")
             }
             attributes[type] = rest.prefix(length).dropFirst(4)
             rest = rest.dropFirst(netlinkAligned(length))
@@ -82,7 +82,7 @@ enum NetlinkParser {
         String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
     }
 
-    /// The number of an attribute; nil where its size is another.
+    /// Decodes an integer attribute. Returns nil if it has the wrong size.
     static func number<Number: FixedWidthInteger>(
         _ bytes: ArraySlice<UInt8>?,
         as _: Number.Type = Number.self
@@ -93,7 +93,7 @@ enum NetlinkParser {
     }
 }
 
-/// The kernel's acknowledgement of one request (`struct nlmsgerr`): errno and, where the kernel gives one, its reason in words.
+/// The kernel's acknowledgement of a request (`struct nlmsgerr`): an errno and an optional message.
 struct NetlinkAcknowledgement: Hashable {
     /// 0 for success, else positive.
     var errno: Int32

@@ -1,7 +1,7 @@
 import CStellarLinux
 import Glibc
 
-/// Sends and receives datagrams: to the kernel, or to a test.
+/// A netlink transport. Tests substitute their own.
 protocol NetlinkSocket {
     func send(_ bytes: [UInt8]) throws(SystemCallError)
     /// One datagram and its sender's port id.
@@ -59,12 +59,12 @@ final class KernelNetlinkSocket: NetlinkSocket {
 
 /// Sends one request at a time and collects its response.
 ///
-/// It takes messages from the kernel alone (port id 0), and with the sequence number of the request; others are left over from
-/// earlier requests, and dropped.
+/// Accepts only messages from the kernel (port ID 0) with the request's sequence number. Leftovers from earlier
+/// requests are dropped.
 struct NetlinkSession {
     /// How often a dump is repeated when the table changes meanwhile.
     static let maximumDumpAttempts = 8
-    /// Datagrams for one request: the largest table met in practice (100,000 routes) takes about 600.
+    /// The maximum number of datagrams in one response. A table of 100,000 routes takes about 600.
     static let maximumDatagrams = 65_536
 
     private let socket: any NetlinkSocket
@@ -88,7 +88,7 @@ struct NetlinkSession {
         return message
     }
 
-    /// Requests a whole table, again when it changed meanwhile.
+    /// Dumps a whole table, retrying if it changes during the dump.
     mutating func dump(_ request: NetlinkMessageBuilder, _ operation: String) throws -> [NetlinkMessage] {
         for _ in 0..<Self.maximumDumpAttempts {
             let response = try send(request, flags: NLM_F_ROOT | NLM_F_MATCH, operation)
@@ -125,7 +125,7 @@ struct NetlinkSession {
                     }
                     return (messages, interrupted)
                 case NLMSG_DONE:
-                    // A dump's own failure comes as the number in its last message.
+                    // A dump reports its error code in its final message.
                     let error: Int32 = NetlinkParser.number(message.payload.prefix(4)) ?? 0
                     guard error >= 0 else { throw SystemCallError(-error, operation) }
                     return (messages, interrupted)

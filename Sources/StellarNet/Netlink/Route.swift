@@ -5,24 +5,23 @@ package import StellarCore
 /// An IPv4 route of the main table, of type unicast or unreachable (`struct rtmsg` and its `RTA_*` attributes,
 /// linux/rtnetlink.h).
 package struct Route: Sendable, Hashable {
-    /// The network it leads to; `0.0.0.0/0` is the default route.
+    /// The destination network. `0.0.0.0/0` is the default route.
     package var destination: IPv4Subnet
     /// The next hop; nil when the network is on the link itself.
     package var gateway: IPv4Address?
     /// The interface's index; may be nil when a gateway is given, the kernel then finds it.
     package var link: Int32?
-    /// The source address the host uses on it.
+    /// The preferred source address.
     package var source: IPv4Address?
-    /// Who made it (`rtm_protocol`): 2 the kernel, 3 an administrator at boot, 4 an administrator, above that daemons.
+    /// The route's origin (`rtm_protocol`): 2 is the kernel, 3 is boot, 4 is static, and higher values are daemons.
     package var origin: UInt8
     /// `RTPROT_STATIC`
     package static let byAdministrator: UInt8 = 4
     /// The gateway counts as reachable on the link, whatever the routing table says (`RTNH_F_ONLINK`).
     package var isOnLink: Bool
-    /// Of several routes to one network, the lowest counts.
+    /// The route's priority. Among routes to the same network, the lowest metric wins.
     package var metric: UInt32
-    /// Largest packet that it carries, in bytes; nil leaves it to the link. An expiring value of path MTU discovery does not
-    /// count.
+    /// The route's MTU in bytes, or nil to use the link's. Temporary values from path MTU discovery are ignored.
     package var mtu: UInt32?
     /// Packets are dropped, and their senders get an ICMP message (`RTN_UNREACHABLE`).
     package var isUnreachable: Bool
@@ -49,7 +48,7 @@ package struct Route: Sendable, Hashable {
         self.isUnreachable = isUnreachable
     }
 
-    /// nil for other families, tables and kinds of route.
+    /// Returns nil for other address families, tables and route types.
     init?(_ message: NetlinkMessage) throws(NetlinkFormatError) {
         guard message.header.type == RTM_NEWROUTE || message.header.type == RTM_DELROUTE else { return nil }
         var reader = NetlinkReader(message.payload)
@@ -82,13 +81,13 @@ package struct Route: Sendable, Hashable {
 
     /// Whether a `struct rta_cacheinfo` has an expiry, as the kernel's results of path MTU discovery have.
     private static func expires(_ information: ArraySlice<UInt8>?) -> Bool {
-        // Behind the fields of users and last use.
+        // Skip the reference count and last-use fields.
         let expiry: Int32 = NetlinkParser.number(information?.dropFirst(8).prefix(4)) ?? 0
         return expiry != 0
     }
 }
 
-/// The requests about routes, as messages.
+/// Builds netlink requests for routes.
 enum RouteRequest {
     /// `ip -4 route show`
     static func list() -> NetlinkMessageBuilder {

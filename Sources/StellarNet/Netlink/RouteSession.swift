@@ -1,12 +1,12 @@
 import Glibc
 package import StellarCore
 
-/// The kernel's interfaces, addresses and routes of one network namespace, over rtnetlink (rtnetlink(7)).
+/// Reads and changes the interfaces, addresses and routes of a network namespace (rtnetlink(7)).
 ///
 /// ```swift
 /// let links = try await RouteSession.open { session in try session.links() }
 /// ```
-/// The calls of a session block; ``open(namespace:_:)`` runs the whole closure on a thread kept for that.
+/// Session methods block, so ``open(namespace:_:)`` runs the closure on one of the ``BlockingThreads``.
 package struct RouteSession {
     private var session: NetlinkSession
 
@@ -16,7 +16,7 @@ package struct RouteSession {
 
     /// Opens a session in the network namespace bound at `namespace`, or in the daemon's own, and runs `body` on it.
     ///
-    /// - Throws: ``NetworkError``; its message holds the operation, errno's text and the kernel's own words.
+    /// - Throws: ``NetworkError`` with the operation, the errno text and any message from the kernel.
     package static func open<Result: Sendable>(
         namespace: String? = nil,
         _ body: @escaping @Sendable (inout RouteSession) throws -> Result
@@ -44,21 +44,21 @@ package struct RouteSession {
         return try Self.missingAsNil { try Link(session.get(LinkRequest.get(name), "look up interface \(name)")) }
     }
 
-    /// Makes a bridge, still switched off, and returns it.
+    /// Creates and returns a bridge, which starts down.
     package mutating func createBridge(_ name: String) throws -> Link {
         try Self.checkName(name)
         try session.execute(LinkRequest.createBridge(name), "create bridge \(name)")
         return try existing(name)
     }
 
-    /// Makes a pair of connected interfaces.
+    /// Creates a veth pair.
     package mutating func createVeth(_ name: String, peer: String) throws {
         try Self.checkName(name)
         try Self.checkName(peer)
         try session.execute(LinkRequest.createVeth(name, peer: peer), "create veth pair \(name), \(peer)")
     }
 
-    /// Makes a VXLAN device, still switched off, and returns it.
+    /// Creates and returns a VXLAN device, which starts down.
     package mutating func createVXLAN(
         _ name: String,
         _ tunnel: VXLANTunnel,
@@ -71,7 +71,7 @@ package struct RouteSession {
         return try existing(name)
     }
 
-    /// Makes a WireGuard device, still switched off.
+    /// Creates a WireGuard device, which starts down.
     mutating func createWireGuard(_ name: String) throws {
         try Self.checkName(name)
         try session.execute(LinkRequest.createWireGuard(name), "create WireGuard device \(name)")
@@ -81,13 +81,13 @@ package struct RouteSession {
         try session.execute(LinkRequest.set(link.index, up: up), "set \(link.name) \(up ? "up" : "down")")
     }
 
-    /// Plugs `link` into the bridge `master`; nil unplugs it.
+    /// Attaches `link` to the bridge `master`, or detaches it if `master` is nil.
     package mutating func setMaster(of link: Link, to master: Link?) throws {
         let request = LinkRequest.set(link.index, master: master?.index ?? 0)
         try session.execute(request, "set the master of \(link.name) to \(master?.name ?? "none")")
     }
 
-    /// Sets the link layer's address; a bridge then keeps it, whatever ports it gets.
+    /// Sets the MAC address. A bridge then keeps it when its ports change.
     package mutating func setHardwareAddress(of link: Link, to address: [UInt8]) throws {
         let request = LinkRequest.set(link.index, hardwareAddress: address)
         try session.execute(request, "set the hardware address of \(link.name)")
@@ -101,7 +101,7 @@ package struct RouteSession {
         try session.execute(LinkRequest.set(link.index, mtu: bytes), "set the MTU of \(link.name) to \(bytes)")
     }
 
-    /// Deletes the interface; a missing one is fine. Deleting an end of a veth pair deletes both.
+    /// Deletes the interface if it exists. Deleting one end of a veth pair deletes both.
     package mutating func delete(_ link: Link) throws {
         do {
             try session.execute(LinkRequest.delete(link.index), "delete interface \(link.name)")
@@ -119,7 +119,7 @@ package struct RouteSession {
         return all.filter { $0.link == link.index }
     }
 
-    /// Gives the interface an address; an existing one is fine.
+    /// Adds an address to the interface, unless it already has it.
     package mutating func addAddress(_ address: IPv4Address, prefixLength: Int, to link: Link) throws {
         let request = AddressRequest.add(.init(link: link.index, address: address, prefixLength: prefixLength))
         do {
@@ -129,7 +129,7 @@ package struct RouteSession {
         }
     }
 
-    /// Removes an address; a missing one is fine.
+    /// Removes an address if it exists.
     package mutating func deleteAddress(_ address: InterfaceAddress) throws {
         let request = AddressRequest.delete(address)
         do {
@@ -141,12 +141,12 @@ package struct RouteSession {
 
     // MARK: Routes
 
-    /// The routes of the main table, without those of kinds that no program here uses.
+    /// Returns the unicast and unreachable routes of the main table.
     package mutating func routes() throws -> [Route] {
         try session.dump(RouteRequest.list(), "list routes").compactMap { try Route($0) }
     }
 
-    /// The route of the host's packets to an address; nil where it has none, and for its own addresses.
+    /// Returns the route to an address, or nil if there is none or the address is local.
     package mutating func route(to address: IPv4Address) throws -> Route? {
         do {
             return try Route(session.get(RouteRequest.get(address), "look up the route to \(address)"))
@@ -158,12 +158,12 @@ package struct RouteSession {
     /// No route, or one of type unreachable, prohibit, blackhole (fib_props, net/ipv4/fib_semantics.c).
     private static let noRouteErrors = [ENETUNREACH, EHOSTUNREACH, EACCES, EINVAL]
 
-    /// Adds a route; with `replacing`, in place of one to the same destination.
+    /// Adds a route. If `replacing` is true, replaces any route to the same destination.
     package mutating func addRoute(_ route: Route, replacing: Bool = true) throws {
         try session.execute(RouteRequest.add(route, replacing: replacing), "add route to \(route.destination)")
     }
 
-    /// Deletes the route; a missing one is fine.
+    /// Deletes the route if it exists.
     package mutating func deleteRoute(_ route: Route) throws {
         do {
             try session.execute(RouteRequest.delete(route), "delete route to \(route.destination)")
@@ -179,12 +179,12 @@ package struct RouteSession {
         try session.dump(Neighbour.list(), "list neighbours").compactMap { try Neighbour($0) }
     }
 
-    /// Sets a permanent entry, in place of another for the address.
+    /// Adds or replaces a permanent neighbour entry.
     package mutating func setNeighbour(_ neighbour: Neighbour) throws {
         try session.execute(NeighbourRequest.set(neighbour), "set neighbour \(neighbour.address)")
     }
 
-    /// Deletes the entry; a missing one is fine.
+    /// Deletes the neighbour entry if it exists.
     package mutating func deleteNeighbour(_ neighbour: Neighbour) throws {
         try Self.missingIsFine {
             try session.execute(NeighbourRequest.delete(neighbour), "delete neighbour \(neighbour.address)")
@@ -198,12 +198,12 @@ package struct RouteSession {
         }
     }
 
-    /// Sets a permanent entry, in place of another for the link layer address.
+    /// Adds or replaces a permanent forwarding entry.
     package mutating func setForwarding(_ entry: ForwardingEntry) throws {
         try session.execute(NeighbourRequest.set(entry), "set the forwarding entry for \(entry.remote)")
     }
 
-    /// Deletes the entry; a missing one is fine.
+    /// Deletes the forwarding entry if it exists.
     package mutating func deleteForwarding(_ entry: ForwardingEntry) throws {
         try Self.missingIsFine {
             try session.execute(NeighbourRequest.delete(entry), "delete the forwarding entry for \(entry.remote)")
@@ -225,7 +225,8 @@ package struct RouteSession {
         guard !name.isEmpty, name.utf8.count <= Link.maximumNameBytes, !forbidden, name != ".", name != ".." else {
             throw NetworkError(
                 .invalidArgument,
-                "\"\(name)\" is not an interface name: 1 to \(Link.maximumNameBytes) bytes without space, \"/\" or \":\""
+                "invalid interface name \"\(name)\": use 1 to \(Link.maximumNameBytes) bytes "
+                    + "without spaces, \"/\" or \":\""
             )
         }
     }

@@ -1,15 +1,15 @@
 import CStellarLinux
 import Glibc
 
-/// Asks the kernel which user has the other end of a TCP connection of this host (sock_diag(7), linux/inet_diag.h).
+/// Looks up the user who owns the other end of a local TCP connection (sock_diag(7), linux/inet_diag.h).
 package enum SocketOwner {
-    /// The user id of the process that made the socket at `local`, which is connected to `remote`.
+    /// Returns the ID of the user who created the socket at `local` that is connected to `remote`.
     ///
     /// - Parameters:
     ///   - local: The client's end, such as `10.0.1.33:41200`.
     ///   - remote: The server's end.
-    /// - Returns: nil where this network namespace has no such socket: the client is in another host or a container.
-    /// - Throws: if the kernel cannot be asked.
+    /// - Returns: Nil if this network namespace has no such socket, as for a client on another host or in a container.
+    /// - Throws: An error if the netlink request fails.
     package static func user(of local: String, connectedTo remote: String) throws -> UInt32? {
         guard let ends = SocketEnds(local: local, remote: remote) else { return nil }
         let socket = try KernelNetlinkSocket(protocol: Int32(NETLINK_SOCK_DIAG))
@@ -32,8 +32,9 @@ package enum SocketOwner {
 
     /// Reads the response, a `struct inet_diag_msg`.
     ///
-    /// The kernel returns a listening socket where it finds no connected one, and user 0 for a socket that its process has
-    /// closed. With either a stranger could pass for root, so only a socket with exactly these ends and with an inode counts.
+    /// The kernel falls back to a listening socket if it finds no connected one, and reports user 0 for a closed
+    /// socket. Either would let an unauthenticated client pass as root, so the socket must match both ends exactly and
+    /// have an inode.
     static func owner(of ends: SocketEnds, in response: ArraySlice<UInt8>) -> UInt32? {
         guard let messages = try? NetlinkParser.messages(in: response), let message = messages.first,
             message.header.type == UInt16(SOCK_DIAG_BY_FAMILY)
@@ -54,7 +55,7 @@ package enum SocketOwner {
     }
 }
 
-/// Both ends of a TCP connection as the kernel has them: `struct inet_diag_sockid` up to the interface.
+/// Both ends of a TCP connection, encoded as the start of `struct inet_diag_sockid`.
 struct SocketEnds: Hashable {
     /// Two ports and two addresses of 16 bytes.
     static let byteCount = 36
@@ -81,7 +82,7 @@ struct SocketEnds: Hashable {
         return SocketEnds(family: UInt8(AF_INET), bytes: result)
     }
 
-    /// nil unless both are `HOST:PORT` with addresses of one family.
+    /// Returns nil unless both ends are `HOST:PORT` in the same address family.
     init?(local: String, remote: String) {
         guard let local = Self.end(local), let remote = Self.end(remote), local.address.count == remote.address.count
         else { return nil }

@@ -1,15 +1,16 @@
 import CStellarLinux
 package import StellarCore
 
-/// How a VXLAN device packs Ethernet frames into UDP (RFC 7348; `IFLA_VXLAN_*`, linux/if_link.h).
+/// The settings of a VXLAN device (RFC 7348; `IFLA_VXLAN_*`, linux/if_link.h).
 package struct VXLANTunnel: Sendable, Hashable {
-    /// The VXLAN network identifier, 24 bits; frames with another are dropped.
+    /// The 24-bit VXLAN network identifier (VNI). Frames with a different VNI are dropped.
     package var networkID: UInt32
     /// The UDP port, the same on all hosts.
     package var port: UInt16
-    /// This host's address: the source of its packets, and the destination of the others'.
+    /// This host's tunnel address.
     package var local: IPv4Address
-    /// Whether the device learns the senders of frames. All are known here, and a frame must not be able to change that.
+    /// Whether the device learns addresses from incoming frames. Stellar disables this, so that a frame cannot change
+    /// the forwarding table.
     package var learns: Bool
 
     package init(networkID: UInt32, port: UInt16, local: IPv4Address, learns: Bool = false) {
@@ -21,10 +22,10 @@ package struct VXLANTunnel: Sendable, Hashable {
 
     /// The largest number that 24 bits hold.
     package static let maximumNetworkID: UInt32 = 1 << 24 - 1
-    /// What a frame grows by: the outer IPv4 (20) and UDP (8) headers, VXLAN's (8), the inner Ethernet's (14).
+    /// The encapsulation overhead: the outer IPv4 (20), UDP (8), VXLAN (8) and inner Ethernet (14) headers.
     package static let overheadBytes: UInt32 = 50
 
-    /// nil for a device over IPv6, or of a kind that has no such numbers.
+    /// Returns nil for an IPv6 tunnel, or if the required attributes are missing.
     init?(_ data: ArraySlice<UInt8>) throws(NetlinkFormatError) {
         let attributes = try NetlinkParser.attributes(in: data)
         guard let networkID: UInt32 = NetlinkParser.number(attributes[Int(IFLA_VXLAN_ID)]),
@@ -36,7 +37,7 @@ package struct VXLANTunnel: Sendable, Hashable {
         learns = attributes[Int(IFLA_VXLAN_LEARNING)]?.first != 0
     }
 
-    /// The port is in network order, the others in the machine's.
+    /// Appends the attributes. The port is in network byte order, and the other numbers are in host order.
     func write(to message: inout NetlinkMessageBuilder) {
         message.attribute(Int(IFLA_VXLAN_ID), number: networkID)
         message.attribute(Int(IFLA_VXLAN_LOCAL), local.octets)

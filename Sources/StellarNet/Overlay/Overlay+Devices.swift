@@ -2,9 +2,9 @@ import CStellarLinux
 import Glibc
 import StellarCore
 
-/// The device that all tunnels of this host begin at, and the packets that it carries.
+/// Manages the overlay's tunnel device and its MTU.
 extension Overlay {
-    /// Makes the device of the plan, replaces one with other settings, and removes those that the plan does not have.
+    /// Creates the device that the plan needs, replaces it if its settings differ, and removes unused devices.
     func ensureDevice(
         _ plan: OverlayPlan,
         in session: inout RouteSession
@@ -24,7 +24,7 @@ extension Overlay {
         case .wireguard:
             let isReplaced = try removeDevice(vxlanName, in: &session)
             guard let device = try device(named: wireguardName, in: &session) else {
-                throw NetworkError(.internalError, "interface \(wireguardName) was removed; it comes back by itself")
+                throw NetworkError(.internalError, "interface \(wireguardName) was removed; it will be recreated")
             }
             let mtu = try carrierMTU(plan, local: nil, in: &session) - WireGuardTunnel.overheadBytes
             let isChanged = try set(device, mtu: mtu, in: &session) { try $0.setUp(device) }
@@ -45,7 +45,7 @@ extension Overlay {
 
     /// The device of this name, or nil.
     ///
-    /// - Throws: ``NetworkError`` where the interface is another program's.
+    /// - Throws: ``NetworkError`` if the interface has the wrong type.
     func device(named name: String, in session: inout RouteSession) throws -> Link? {
         guard let link = try session.link(named: name) else { return nil }
         // A device of wireguard-go is a TUN device.
@@ -53,14 +53,14 @@ extension Overlay {
         guard let kind = link.kind, kinds.contains(kind) else {
             throw NetworkError(
                 .failedPrecondition,
-                "interface \(name) is not a \(name == vxlanName ? "VXLAN" : "WireGuard") device but "
-                    + "\(link.kind ?? "hardware"); rename or remove it"
+                "interface \(name) exists but is not a \(name == vxlanName ? "VXLAN" : "WireGuard") device "
+                    + "(type: \(link.kind ?? "hardware")); rename or remove it"
             )
         }
         return link
     }
 
-    /// - Returns: whether there was one. A device of wireguard-go ends its process.
+    /// Removes a device and returns whether it existed. Removing a wireguard-go device makes its process exit.
     func removeDevice(_ name: String, in session: inout RouteSession) throws -> Bool {
         guard let device = try device(named: name, in: &session) else { return false }
         try session.delete(device)
@@ -76,7 +76,7 @@ extension Overlay {
     /// can be added again once the interface's own route is back, so that is a signal too.
     package func losses() -> AsyncStream<Void> {
         let names = Set(deviceNames)
-        return KernelNews.arrivals(family: NETLINK_ROUTE, groups: Self.watchedGroups) { datagram in
+        return NetlinkNotifications.arrivals(family: NETLINK_ROUTE, groups: Self.watchedGroups) { datagram in
             let messages = (try? NetlinkParser.messages(in: datagram[...])) ?? []
             return messages.contains { message in
                 if let link = try? Link(message) {
@@ -89,12 +89,12 @@ extension Overlay {
         }
     }
 
-    // MARK: Packets
+    // MARK: MTU
 
-    /// Largest packet that arrives at every other node: the least of the interfaces that lead there, the `mtu` of those routes,
-    /// and what the other hosts report. Without other nodes, that of the interface with the host's address.
+    /// Returns the largest packet size that reaches every other node: the minimum MTU of the outgoing interfaces, their
+    /// routes and the other hosts. With no other nodes, returns the MTU of the interface with this host's address.
     ///
-    /// - Parameter local: the address that packets must come from; nil where any will do.
+    /// - Parameter local: The required source address, or nil for any.
     private func carrierMTU(
         _ plan: OverlayPlan,
         local: IPv4Address?,
@@ -106,34 +106,34 @@ extension Overlay {
         if let local, own == nil {
             throw NetworkError(
                 .failedPrecondition,
-                "\(local) is on no interface of this host: VXLAN needs the address that other nodes reach it at "
-                    + "(ClusterAddress, --bind-addr)"
+                "\(local) is not assigned to any interface on this host: VXLAN needs a local address "
+                    + "that other nodes can reach (ClusterAddress, --bind-addr)"
             )
         }
         var narrowest: (mtu: UInt32, what: String)?
         for carrier in plan.carriers {
-            // A node without a route at the moment does not count.
+            // Skip nodes that currently have no route.
             guard let route = try session.route(to: carrier.remote),
                 let link = links.first(where: { $0.index == route.link })
             else { continue }
             let mtu = min(link.mtu, route.mtu ?? .max, carrier.mtu ?? .max)
-            if mtu < narrowest?.mtu ?? .max { narrowest = (mtu, "the route to \(carrier.remote), on \(link.name),") }
+            if mtu < narrowest?.mtu ?? .max { narrowest = (mtu, "the route to \(carrier.remote) on \(link.name)") }
         }
         let (mtu, what) = narrowest ?? (own?.mtu ?? Self.ordinaryMTU, own?.name ?? "")
         guard mtu >= Self.minimumCarrierMTU else {
             throw NetworkError(
                 .failedPrecondition,
-                "\(what) carries packets of \(mtu) bytes; a tunnel needs \(Self.minimumCarrierMTU) or more: raise its MTU, "
+                "\(what) has an MTU of \(mtu), but a tunnel needs at least \(Self.minimumCarrierMTU); raise the MTU, "
                     + "or use the overlay `routes` on all nodes"
             )
         }
         return min(mtu, Self.maximumCarrierMTU)
     }
 
-    /// Ethernet's.
+    /// The Ethernet MTU.
     private static let ordinaryMTU: UInt32 = 1500
     /// Leaves containers more than the 576 bytes that every IPv4 host must take (RFC 791).
     private static let minimumCarrierMTU: UInt32 = 1000
-    /// The largest Ethernet frames in use. Loopback's 65536 says nothing about a network.
+    /// The largest jumbo frame in common use. Caps loopback's MTU of 65536.
     private static let maximumCarrierMTU: UInt32 = 9216
 }

@@ -2,7 +2,7 @@ import Glibc
 
 /// The VXLAN device.
 extension Overlay {
-    /// - Returns: the device with these settings, and whether it was made now.
+    /// Returns a device with these settings, and whether this call created it.
     func vxlanDevice(
         _ tunnel: VXLANTunnel,
         hardwareAddress: [UInt8],
@@ -21,25 +21,26 @@ extension Overlay {
             let other = try session.links().first { $0.vxlan?.networkID == id && $0.vxlan?.port == port }
             throw NetworkError(
                 .failedPrecondition,
-                "the VXLAN device \(other.map { "\($0.name) " } ?? "")of another program has the id \(id) on port \(port) "
-                    + "(\(error)): remove it, or choose another id or port on all nodes (VXLANID, VXLANPort)"
+                "another VXLAN device \(other.map { "(\($0.name)) " } ?? "")already uses ID \(id) on port \(port) "
+                    + "(\(error)): remove it, or choose another ID or port on all nodes (VXLANID, VXLANPort)"
             )
         } catch let error as SystemCallError where error.number == EOPNOTSUPP {
             throw NetworkError(
                 .failedPrecondition,
-                "\(error): the kernel has no VXLAN; load it (modprobe vxlan), or use the overlay `routes` on all nodes"
+                "\(error): the kernel has no VXLAN support; load the module "
+                    + "(modprobe vxlan), or use the overlay `routes` on all nodes"
             )
         }
     }
 
-    /// Switches the device on, which makes the kernel open its UDP port.
+    /// Brings the device up, which makes the kernel open its UDP port.
     func setUp(_ device: Link, port: UInt16, in session: inout RouteSession) throws {
         do {
             try session.setUp(device)
         } catch let error as SystemCallError where error.number == EADDRINUSE {
             throw NetworkError(
                 .failedPrecondition,
-                "VXLAN needs UDP port \(port), which another program or a VXLAN device of another kind has "
+                "VXLAN needs UDP port \(port), which is in use by another process or an incompatible VXLAN device "
                     + "(ss -lnup 'sport = :\(port)'; ip -d link show type vxlan): stop it, or choose another port on all "
                     + "nodes (VXLANPort)"
             )

@@ -2,16 +2,17 @@ import Glibc
 import StellarCore
 import StellarSystem
 
-/// The WireGuard device. The kernel's own, or where it has none a process of `wireguard-go`, which goes on when the daemon
-/// ends. `wg` speaks with both.
+/// Manages the WireGuard device. If the kernel lacks WireGuard, a `wireguard-go` process provides the device and
+/// outlives the daemon. `wg` configures both kinds.
 extension Overlay {
-    /// In seconds. Clocks are slewed by less.
+    /// The backward clock adjustment to tolerate, in seconds. Clock slewing stays below this.
     private static let clockTolerance = 2
 
-    /// This host's public key, as the other nodes need it.
+    /// Returns this host's public key.
     ///
-    /// Peers refuse a handshake with an earlier time than the last one of the same key (section 5.1 of the paper). After this
-    /// host's clock was ahead, only a new key is of use. The time of the file says when the key was last used.
+    /// Peers reject a handshake whose timestamp is older than the last one from the same key (WireGuard paper, section
+    /// 5.1). If this host's clock was ahead, it therefore needs a new key. The key file's timestamp records when the
+    /// key was last used.
     ///
     /// - Throws: ``NetworkError``.
     package func publicKey() async throws -> WireGuardKey {
@@ -31,15 +32,15 @@ extension Overlay {
         guard let key = WireGuardKey(text.filter { !$0.isWhitespace }) else {
             throw NetworkError(
                 .failedPrecondition,
-                "\(keyPath) has no key of WireGuard; remove it, and the next start makes a new one"
+                "\(keyPath) is not a valid WireGuard key file; remove it and restart the daemon to create a new one"
             )
         }
         return key
     }
 
-    /// Makes the device, and gives it its key, its port and its peers.
+    /// Creates the device and sets its key, port and peers.
     ///
-    /// - Returns: whether any of these was different.
+    /// - Returns: Whether anything changed.
     func ensure(_ tunnel: WireGuardTunnel, after earlier: OverlayPlan?) async throws -> Bool {
         if try await RouteSession.open({ try device(named: wireguardName, in: &$0) }) == nil { try await makeDevice() }
         let state = WireGuardState(dump: try await run("wg", ["show", wireguardName, "dump"]))
@@ -65,7 +66,7 @@ extension Overlay {
                 return false
             }
         }
-        // It returns when the device is there.
+        // The command returns once the device exists.
         if !isInKernel { _ = try await run("wireguard-go", [name]) }
     }
 
@@ -91,7 +92,7 @@ extension Overlay {
             let kernel = program == "wg" ? "" : "the kernel has no WireGuard (modprobe wireguard), and "
             throw NetworkError(
                 .failedPrecondition,
-                "\(kernel)\(program) is not installed; the overlay `wireguard` needs it: install Debian's package "
+                "\(kernel)\(program) is not installed; the overlay `wireguard` needs it: install the Debian package "
                     + "\(Self.packages[program] ?? program)"
             )
         }

@@ -3,11 +3,11 @@ package import StellarCore
 
 /// Applies an ``OverlayPlan`` to the kernel: routes, and for tunnels a device with its neighbours or peers.
 ///
-/// It changes what differs from the plan. It never touches routes, devices and entries of other programs.
+/// Changes only what differs from the plan, and never touches routes, devices or entries that other software created.
 package struct Overlay: Sendable, Hashable {
     /// The node's bridge, which the devices are named after.
     package var bridge: String
-    /// The file with this host's private key of WireGuard. It is made when it is needed.
+    /// The path of this host's WireGuard private key, which is created on demand.
     package var keyPath: String
 
     package init(bridge: String, keyPath: String = "") {
@@ -29,16 +29,16 @@ package struct Overlay: Sendable, Hashable {
     package struct RouteStatus: Sendable, Hashable {
         package var destination: IPv4Subnet
         package var gateway: IPv4Address
-        /// The node whose subnet it leads to; nil for a route that people added.
+        /// The node that owns the destination, or nil for a user-defined route.
         package var node: String?
-        /// Why packets do not take it, in words; nil where they do.
+        /// The reason the route is not in effect, or nil if it is.
         package var problem: String?
     }
 
     /// The result of a plan.
     package struct Outcome: Sendable, Hashable {
         package var routes: [RouteStatus] = []
-        /// Largest packet between nodes, in bytes; nil where the network card's own limit counts.
+        /// The MTU between nodes in bytes, or nil if the network interface's own MTU applies.
         package var mtu: UInt32?
         /// Whether the kernel's state differed from the plan.
         package var hasChanged = false
@@ -48,8 +48,10 @@ package struct Overlay: Sendable, Hashable {
         package init() {}
     }
 
-    /// - Parameter earlier: the plan that was applied before; nil at the first one.
-    /// - Throws: ``NetworkError`` where the plan cannot be applied; a single route that fails is in the outcome.
+    /// Applies the plan. Failures of individual routes are reported in the outcome.
+    ///
+    /// - Parameter earlier: The previously applied plan, if any.
+    /// - Throws: ``NetworkError`` if the plan as a whole cannot be applied.
     package func apply(_ plan: OverlayPlan, after earlier: OverlayPlan? = nil) async throws -> Outcome {
         guard let tunnel = plan.tunnel else { return try await RouteSession.open { try apply(plan, in: &$0) } }
         try await RouteSession.open { session in
@@ -72,7 +74,7 @@ package struct Overlay: Sendable, Hashable {
         }
     }
 
-    /// The interface that a host's address is on, and the network that it reaches there without a router; nil if it is on none.
+    /// Returns the interface that has `address` and its directly connected subnet, or nil if no interface has it.
     package static func link(at address: IPv4Address) async throws -> (link: Link, subnet: IPv4Subnet?)? {
         try await RouteSession.open { session in
             guard let place = try session.addresses().first(where: { $0.address == address }) else { return nil }
@@ -124,14 +126,14 @@ package struct Overlay: Sendable, Hashable {
         }
     }
 
-    // MARK: Words
+    // MARK: Messages
 
     private static func describe(_ route: Route, _ wanted: OverlayPlan.Wanted) -> String {
-        let hop = route.gateway.map { "via \($0)" } ?? "on a link of this host"
-        let part = route.destination == wanted.destination ? "" : " a part of it,"
+        let hop = route.gateway.map { "via \($0)" } ?? "directly connected"
+        let part = route.destination == wanted.destination ? "" : " part of the subnet,"
         return
-            "another program's route leads to\(part) \(route.destination) (\(hop), protocol \(route.origin)); remove it "
-            + "(ip route del \(route.destination)) if packets to containers should not take it"
+            "a conflicting route exists for\(part) \(route.destination) (\(hop), protocol \(route.origin)); remove it "
+            + "(ip route del \(route.destination)) unless container traffic should use it"
     }
 
     private static func explain(_ error: SystemCallError, _ route: Route) -> String {
@@ -139,7 +141,7 @@ package struct Overlay: Sendable, Hashable {
             let gateway = route.gateway, !route.isOnLink
         else { return error.description }
         return
-            "\(gateway) is on no link that this host shares (\(SystemCallError.text(error.number))); the overlay `routes` "
-            + "needs one link for all nodes, `vxlan` does not"
+            "\(gateway) is not on the same link as this host (\(SystemCallError.text(error.number))); "
+            + "the overlay `routes` needs all nodes on one link; use `vxlan` instead"
     }
 }

@@ -1,15 +1,15 @@
 package import StellarCore
 
-/// How packets get from the containers of one node to those of another.
+/// The way container traffic travels between nodes.
 package enum OverlayMode: Sendable, Hashable {
     /// A static route to each other node's subnet, via that node's address. Nothing is added to packets. The nodes must share a
     /// link, or the routers between them must know the subnets.
     case routes
-    /// Packets travel in UDP between the nodes' addresses, over any network between them.
+    /// VXLAN encapsulates packets in UDP, which works over any IP network.
     case vxlan(networkID: UInt32, port: UInt16)
-    /// As in `vxlan`, and encrypted (WireGuard, https://www.wireguard.com/papers/wireguard.pdf).
+    /// WireGuard encapsulates and encrypts packets (https://www.wireguard.com/papers/wireguard.pdf).
     ///
-    /// - Parameter port: this node's; others may have another.
+    /// - Parameter port: This node's UDP port. Other nodes may use a different one.
     case wireguard(port: UInt16)
 
     /// The name in configurations.
@@ -27,9 +27,9 @@ package struct OverlayPeer: Sendable, Hashable {
     package var node: String
     package var subnet: IPv4Subnet
     package var address: IPv4Address
-    /// Largest packet that its host takes at that address, in bytes; nil where it reports none.
+    /// The MTU of the peer's interface in bytes, if it reports one.
     package var mtu: UInt32?
-    /// Its end of an encrypted tunnel; nil where it has none.
+    /// The peer's WireGuard key and port, if it has them.
     package var tunnel: WireGuardEnd?
 
     package init(
@@ -47,7 +47,7 @@ package struct OverlayPeer: Sendable, Hashable {
     }
 }
 
-/// A route to another network that people added (`Network.AddRoute`).
+/// A user-defined route to another network (`Network.AddRoute`).
 package struct AddedRoute: Sendable, Hashable {
     package var destination: IPv4Subnet
     package var target: IPv4Address
@@ -58,24 +58,24 @@ package struct AddedRoute: Sendable, Hashable {
     }
 }
 
-/// What the kernel should have so that every container reaches every other: a pure function of the store's content.
+/// The kernel state that lets every container reach every other, computed purely from the store.
 ///
 /// ## Design
-/// The plan does not depend on node states. A cable that is pulled for half a minute, or a node that restarts, changes nothing,
-/// and nothing has to be learnt again afterwards; a node's entries go when it is forgotten.
+/// The plan does not depend on whether nodes are up. A short outage or a restart changes nothing, so nothing has to be
+/// relearned afterwards. A node's entries are removed only when the node is forgotten.
 ///
-/// VXLAN is a link between routers here: each node has one device and one entry of each kind for each other node, however many
-/// containers there are. The other node's gateway is the next hop, its hardware address follows from its subnet, and the
-/// kernel gets both as permanent entries: there is no broadcast or multicast, and containers share no layer 2 segment with
-/// another node's. (One segment across all nodes would need entries for each container, or flooding.)
+/// VXLAN acts as a link between routers. Each node has one device, plus one route, neighbour entry and forwarding entry
+/// per peer, regardless of the number of containers. The next hop is the peer's gateway, whose MAC address is derived
+/// from its subnet. The entries are permanent, so there is no broadcast or multicast. Containers on different nodes do
+/// not share a layer 2 segment, which would require per-container entries or flooding.
 package struct OverlayPlan: Sendable, Hashable {
     /// A VXLAN device's neighbour: another node's gateway.
     package struct Hop: Sendable, Hashable {
         package var gateway: IPv4Address
         package var hardwareAddress: [UInt8]
-        /// The address of its host, where packets are sent.
+        /// The address of the peer's host.
         package var remote: IPv4Address
-        /// Largest packet that the host takes at that address, in bytes.
+        /// The MTU of the peer's interface, in bytes.
         package var mtu: UInt32?
     }
 
@@ -84,9 +84,9 @@ package struct OverlayPlan: Sendable, Hashable {
         package var destination: IPv4Subnet
         package var gateway: IPv4Address
         package var isOnDevice: Bool
-        /// The node whose subnet it leads to; nil for a route that people added.
+        /// The node that owns the destination, or nil for a user-defined route.
         package var node: String?
-        /// Largest packet that the other host takes, in bytes; nil where this host's link is the limit.
+        /// The peer's MTU in bytes, or nil if this host's link is the limit.
         package var mtu: UInt32?
     }
 
@@ -99,20 +99,21 @@ package struct OverlayPlan: Sendable, Hashable {
     /// Ordered by destination. Routes to nodes do not overlap.
     package var routes: [Wanted] = []
     package var device: Device?
-    /// Of a VXLAN device.
+    /// The neighbours of the VXLAN device.
     package var hops: [Hop] = []
-    /// The subnets of all other nodes where packets may only travel encrypted: without a tunnel they have no route.
+    /// The subnets of all other nodes, if encryption is required. They are unreachable except through the tunnel.
     package var closed: [IPv4Subnet] = []
-    /// The source of the host's own packets to other nodes' containers: its gateway, so that responses have a route.
+    /// The source address for the host's own traffic to remote containers. It is the gateway, so that replies are
+    /// routable.
     package var source: IPv4Address
 
     /// - Parameters:
-    ///   - subnet: This node's.
-    ///   - address: Where the others reach this node.
-    ///   - mtu: Largest packet of the interface with that address; nil where this host does not have it, behind a NAT.
-    ///   - peers: The other nodes. A node whose subnet overlaps this node's, or an earlier one, is left out.
-    ///   - claimed: The subnets of all other nodes, also of those that are no peers yet.
-    ///   - added: Routes that people added; those into the nodes' subnets are left out.
+    ///   - subnet: This node's subnet.
+    ///   - address: The address at which other nodes reach this node.
+    ///   - mtu: The MTU of the interface with that address, or nil if the host is behind a NAT.
+    ///   - peers: The other nodes. A node is skipped if its subnet overlaps this node's or an earlier peer's.
+    ///   - claimed: The subnets of all other nodes, including those that are not peers yet.
+    ///   - added: The user-defined routes. Routes into node subnets are skipped.
     package init?(
         _ mode: OverlayMode,
         subnet: IPv4Subnet,
@@ -175,13 +176,13 @@ package struct OverlayPlan: Sendable, Hashable {
         }
     }
 
-    /// The addresses that packets between nodes go to, and the largest that each takes.
+    /// The remote tunnel addresses and their MTUs.
     var carriers: [(remote: IPv4Address, mtu: UInt32?)] {
         guard case .wireguard(let tunnel) = device else { return hops.map { ($0.remote, $0.mtu) } }
         return tunnel.peers.map { ($0.address, $0.mtu) }
     }
 
-    /// Locally administered (IEEE 802: the second bit of the first byte), and different for each subnet.
+    /// Returns a locally administered MAC address (IEEE 802) that is unique to the subnet.
     static func hardwareAddress(of subnet: IPv4Subnet) -> [UInt8] {
         [0x0a, 0x73] + subnet.network.octets
     }

@@ -1,13 +1,13 @@
 import StellarCore
 
-/// What the kernel has of the overlay, and the steps from there to a plan: pure; ``Overlay`` makes the netlink calls.
+/// A snapshot of the kernel's overlay state. Computes the steps to reach a plan, which ``Overlay`` then performs.
 struct OverlayState: Hashable {
     /// The routing protocol number of our routes (`rtm_protocol`). Numbers above 4 belong to daemons; this one is not assigned
     /// (iproute2, etc/iproute2/rt_protos).
     static let origin: UInt8 = 83
 
-    /// The metric of the routes to nowhere that stand behind those through a tunnel: the highest, so that every other route to
-    /// the same subnet wins.
+    /// The metric of the unreachable routes that back up the tunnel routes. It is the highest possible, so any other
+    /// route to the same subnet wins.
     static let closedMetric: UInt32 = .max
 
     /// All routes of the main table.
@@ -25,18 +25,19 @@ struct OverlayState: Hashable {
         case deleteForwarding(ForwardingEntry)
         case setForwarding(ForwardingEntry)
         case setNeighbour(Neighbour)
-        /// Adds it, or changes our route to the same destination.
+        /// Adds a route, or replaces Stellar's route to the same destination.
         case setRoute(Route, isChange: Bool)
     }
 
-    /// Whether this daemon made the route: it has our number, and this node's gateway as its source. Another daemon on the host
-    /// has another source; when a gateway's address goes, the kernel deletes its routes.
+    /// Whether this daemon created the route: it has Stellar's protocol number and this node's gateway as its source.
+    /// Another daemon on the host has a different source. The kernel deletes a gateway's routes when its address is
+    /// removed.
     func isOurs(_ route: Route, _ plan: OverlayPlan) -> Bool {
         route.origin == Self.origin && route.source == plan.source
     }
 
-    /// The steps, in their order, and the wanted routes that another program's route to the same network, or a part of it,
-    /// blocks.
+    /// Returns the steps in order, and the wanted routes that conflict with a foreign route to all or part of the same
+    /// network.
     func steps(to plan: OverlayPlan) -> (steps: [Step], blocked: [(wanted: OverlayPlan.Wanted, by: Route)]) {
         var steps: [Step] = []
         var blocked: [(wanted: OverlayPlan.Wanted, by: Route)] = []
@@ -67,7 +68,7 @@ struct OverlayState: Hashable {
             } else {
                 steps.append(.setRoute(route, isChange: false))
             }
-            // The kernel takes the longest match: another program's route to a part of a node's subnet wins there.
+            // The longest prefix wins, so a foreign route to part of a node's subnet would take that traffic.
             let foreignPart = routes.first {
                 route.destination.contains($0.destination) && $0.destination != route.destination && !isOurs($0, plan)
             }
@@ -76,7 +77,7 @@ struct OverlayState: Hashable {
         return (steps, blocked)
     }
 
-    /// Closes the subnets before anything else changes: packets that have lost their tunnel must not take the default route.
+    /// Returns the steps that add unreachable routes. They run first, so that traffic never leaks to the default route.
     ///
     /// A subnet that a node gave up stays closed, because containers may still send to its former addresses.
     func closingSteps(to plan: OverlayPlan) -> [Step] {
@@ -124,7 +125,7 @@ struct OverlayState: Hashable {
         return steps
     }
 
-    /// Whether two routes are alike; the kernel fills in the interface where the wanted route has none.
+    /// Whether two routes match. A wanted route without an interface matches any, because the kernel fills it in.
     private static func isAlike(_ present: Route, _ wanted: Route) -> Bool {
         present.gateway == wanted.gateway && (wanted.link == nil || present.link == wanted.link)
             && present.source == wanted.source && present.mtu == wanted.mtu

@@ -2,7 +2,7 @@ import CStellarLinux
 import Glibc
 import StellarSystem
 
-/// A process of `wireguard-go`, which carries a device's packets where the kernel has no WireGuard.
+/// A `wireguard-go` process, which implements a device if the kernel lacks WireGuard.
 struct WireGuardProcess {
     /// For `SO_RCVBUFFORCE` (socket(7)): about 900 packets.
     ///
@@ -12,11 +12,11 @@ struct WireGuardProcess {
 
     private var pid: Int32
 
-    /// Finds the process of a device. It blocks.
+    /// Finds the process for a device. Blocks.
     init?(device: String) {
         let network = try? FileSystem.namespace("net", of: "self")
         let found = ((try? FileSystem.names(in: "/proc")) ?? []).compactMap { Int32($0) }.first { pid in
-            // Users and containers can give their programs this name, too.
+            // The name alone proves nothing, because any user or container can choose it.
             guard ProcFile.read("/proc/\(pid)/comm") == "wireguard-go\n",
                 (try? FileSystem.namespace("net", of: "\(pid)")) == network,
                 Self.realUser(status: ProcFile.read("/proc/\(pid)/status") ?? "") == getuid()
@@ -27,16 +27,16 @@ struct WireGuardProcess {
         pid = found
     }
 
-    /// The user who started a process, of its file `status` (proc_pid_status(5)). The effective user of a setuid program is
-    /// always root.
+    /// Reads the real user ID from a `status` file (proc_pid_status(5)). The effective ID of a setuid process would be
+    /// root.
     static func realUser(status: String) -> uid_t? {
         let fields = status.split(separator: "\n").first { $0.hasPrefix("Uid:") }?.split(separator: "\t")
         return fields?.dropFirst().first.flatMap { uid_t($0) }
     }
 
-    /// Enlarges the receive buffer of its socket for IPv4. It blocks.
+    /// Enlarges the receive buffer of the process's IPv4 socket. Blocks.
     ///
-    /// - Returns: false while it has no such socket. A refusal of the kernel is final, and no error: the tunnel works without.
+    /// - Returns: False if the socket is not open yet. A kernel error is ignored, because the tunnel still works.
     func enlargeReceiveBuffer() -> Bool {
         ((try? FileSystem.names(in: "/proc/\(pid)/fd")) ?? []).compactMap { Int32($0) }.contains { number in
             let socket = CStellar_copy_descriptor(pid, number)
@@ -45,7 +45,7 @@ struct WireGuardProcess {
             guard Self.option(SO_DOMAIN, of: socket) == AF_INET,
                 Self.option(SO_PROTOCOL, of: socket) == Int32(IPPROTO_UDP)
             else { return false }
-            // The kernel doubles what it is given. Later versions set more by themselves.
+            // The kernel doubles the requested size. Newer wireguard-go versions already set a larger buffer.
             var bytes = Self.receiveBufferBytes
             if Self.option(SO_RCVBUF, of: socket) ?? 0 < 2 * bytes {
                 setsockopt(socket, SOL_SOCKET, SO_RCVBUFFORCE, &bytes, socklen_t(MemoryLayout<Int32>.size))

@@ -1,14 +1,14 @@
 import FoundationEssentials
 package import StellarCore
 
-/// A public key of WireGuard: a point on Curve25519 (RFC 7748), 32 bytes, in base64 as its tools write it.
+/// A WireGuard public key: a 32-byte Curve25519 point (RFC 7748), in base64.
 package struct WireGuardKey: Sendable, Hashable, LosslessStringConvertible {
     package let description: String
 
     private static let bytes = 32
 
-    /// nil for other text. Keys of other nodes become arguments of a program, which does nothing at all if one is not written
-    /// exactly as it would write it.
+    /// Returns nil unless the text is canonical base64 of 32 bytes. One malformed peer key would make `wg` reject the
+    /// whole command.
     package init?(_ text: String) {
         guard let data = Data(base64Encoded: text), data.count == Self.bytes, data.base64EncodedString() == text else {
             return nil
@@ -17,7 +17,7 @@ package struct WireGuardKey: Sendable, Hashable, LosslessStringConvertible {
     }
 }
 
-/// Where another host has its end of an encrypted tunnel.
+/// A remote host's WireGuard key and port.
 package struct WireGuardEnd: Sendable, Hashable {
     package var key: WireGuardKey
     package var port: UInt16
@@ -30,7 +30,7 @@ package struct WireGuardEnd: Sendable, Hashable {
 
 /// This host's end of its encrypted tunnels: one device for all other nodes.
 package struct WireGuardTunnel: Sendable, Hashable {
-    /// Another node. Its packets are taken if they come from its subnet.
+    /// Another node. Only packets from its subnet are accepted.
     package struct Peer: Sendable, Hashable {
         package var key: WireGuardKey
         package var address: IPv4Address
@@ -41,16 +41,17 @@ package struct WireGuardTunnel: Sendable, Hashable {
 
     /// The UDP port.
     package var port: UInt16
-    /// The other nodes cannot send to this host before it has sent to them.
+    /// Whether other nodes can reach this host only after it has sent to them.
     package var isBehindNAT = false
     package var peers: [Peer] = []
 
     init(port: UInt16) { self.port = port }
 
-    /// What a packet grows by: the outer IPv4 (20) and UDP (8) headers, WireGuard's own (16) and its tag (16).
+    /// The encapsulation overhead: the outer IPv4 (20), UDP (8) and WireGuard (16) headers, and the tag (16).
     static let overheadBytes: UInt32 = 60
 
-    /// - Returns: false if another peer has the key. The kernel knows peers by their keys, and would take the subnet from one.
+    /// Adds a peer. Returns false if another peer has the same key, because the kernel identifies peers by key and
+    /// would drop one of the subnets.
     mutating func add(_ peer: OverlayPeer, _ end: WireGuardEnd) -> Bool {
         guard !peers.contains(where: { $0.key == end.key }) else { return false }
         peers.append(Peer(key: end.key, address: peer.address, port: end.port, subnet: peer.subnet, mtu: peer.mtu))
@@ -58,10 +59,10 @@ package struct WireGuardTunnel: Sendable, Hashable {
     }
 }
 
-/// What a WireGuard device has, as `wg show NAME dump` prints it (wg(8)), and the steps from there to a tunnel.
+/// The state of a WireGuard device, parsed from `wg show NAME dump` (wg(8)).
 struct WireGuardState: Hashable {
     struct Peer: Hashable {
-        /// `address:port`; the device follows a peer whose packets come from elsewhere.
+        /// The peer's `address:port`, which WireGuard updates if the peer roams.
         var endpoint: String
         var networks: String
         /// The time of the last handshake, in seconds since 1970; 0 without one.
@@ -73,13 +74,13 @@ struct WireGuardState: Hashable {
     var port: UInt16 = 0
     var peers: [String: Peer] = [:]
 
-    /// Keys of a session end after this time (`REJECT_AFTER_TIME`, section 6.1 of the paper). With an older handshake, the peer
-    /// does not answer at its endpoint.
+    /// The session lifetime (`REJECT_AFTER_TIME`, WireGuard paper, section 6.1). An older handshake means that the peer
+    /// is not answering at its endpoint.
     private static let sessionSeconds = 180
-    /// How often a host behind a NAT sends something, in seconds, so that the NAT does not forget it (wg(8)).
+    /// The keepalive interval in seconds, which keeps NAT mappings open (wg(8)).
     private static let keepaliveSeconds = 25
 
-    /// A device without settings has a line of its own, too.
+    /// Parses a dump. The first line describes the device, even if it is unconfigured.
     init(dump: String) {
         for (index, line) in dump.split(separator: "\n").enumerated() {
             let fields = line.split(separator: "\t", omittingEmptySubsequences: false).map(String.init)
@@ -96,12 +97,12 @@ struct WireGuardState: Hashable {
         }
     }
 
-    /// The arguments of `wg set NAME` that make the tunnel; empty where nothing differs.
+    /// Returns the arguments for `wg set NAME` that bring the device up to date, or none if nothing differs.
     ///
     /// - Parameters:
-    ///   - ownKey: the public key of the private one in `keyPath`.
-    ///   - earlier: the tunnel that was made before; nil after a start.
-    ///   - now: seconds since 1970.
+    ///   - ownKey: The public key for the private key in `keyPath`.
+    ///   - earlier: The previously applied tunnel, or nil after the daemon starts.
+    ///   - now: The current time in seconds since 1970.
     func changes(
         to tunnel: WireGuardTunnel,
         ownKey: WireGuardKey,

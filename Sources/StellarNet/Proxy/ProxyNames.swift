@@ -1,6 +1,6 @@
 package import StellarCore
 
-/// Where a replica takes requests.
+/// The address and port at which a replica accepts requests.
 package struct ProxyTarget: Sendable, Hashable, Comparable, LosslessStringConvertible {
     package var address: IPv4Address
     package var port: UInt16
@@ -29,23 +29,25 @@ package struct ProxyTarget: Sendable, Hashable, Comparable, LosslessStringConver
     package static func < (left: Self, right: Self) -> Bool { (left.address, left.port) < (right.address, right.port) }
 }
 
-/// The nameserver that the proxy asks where the replicas of a host are: `HOST.https.route` has an SRV record for each, whose target
-/// `172-16-0-2.address` is its address. So no change of replicas changes the proxy's configuration. `HOST.http.route` is the same,
-/// or leads to a redirect where the host has HTTPS; `xTOKENx.HOST.challenge.route` leads there to what answers the
-/// authority that sent the token. `KEY.path` has the replicas of a route with settings of its own.
+/// Answers the proxy's DNS queries for replicas, so that replicas can change without reloading the proxy.
 ///
-/// Pure; ``ProxyNamesServer`` is the driver.
+/// - `HOST.https.route` has one SRV record per replica. A target such as `172-16-0-2.address` encodes its IP address.
+/// - `HOST.http.route` is the same, but points to a redirect if the host name uses HTTPS.
+/// - `xTOKENx.HOST.challenge.route` points to the server that answers the ACME challenge with that token.
+/// - `KEY.path` lists the replicas of a route that has its own settings.
+///
+/// This type does no I/O. ``ProxyNamesServer`` is the driver.
 package enum ProxyNames {
-    /// Records of a response: as many as fit 1232 bytes. A request needs one.
+    /// The number of records that fit in a 1232-byte response. A request needs only one.
     static let maximumRecords = 24
 
-    /// What the proxy answers itself.
+    /// The addresses of the proxy's built-in pages.
     package struct Pages: Sendable, Hashable {
-        /// For hosts of no app.
+        /// The page for host names that belong to no app.
         package var unknown: ProxyTarget
-        /// For hosts without a running replica.
+        /// The page for host names without a running replica.
         package var unavailable: ProxyTarget
-        /// For requests by HTTP for hosts with HTTPS.
+        /// The redirect from HTTP to HTTPS.
         package var redirect: ProxyTarget
 
         package init(unknown: ProxyTarget, unavailable: ProxyTarget, redirect: ProxyTarget) {
@@ -53,17 +55,18 @@ package enum ProxyNames {
         }
     }
 
-    /// The name to query for a host and a scheme, or for what stands in their place in the proxy's configuration.
+    /// Returns the name to query for a host name and scheme. Either can be a placeholder in the proxy's configuration.
     package static func name(of host: String, _ scheme: String) -> String { "\(host).\(scheme).route" }
 
-    /// The name to query for what an authority requests from a host. Resolvers take no label that begins or ends with `-`, as tokens do.
+    /// Returns the name to query for an ACME challenge. The token is wrapped in `x`, because it may start or end with
+    /// `-`, which resolvers reject.
     package static func name(ofChallenge token: String, _ host: String) -> String {
         name(of: "x\(token)x.\(host)", "challenge")
     }
 
-    /// The name to query for a route that the proxy's configuration has.
+    /// Returns the name to query for a route in the proxy's configuration.
     ///
-    /// - Parameter isTLS: The proxy speaks TLS to its replicas, and so not to our pages.
+    /// - Parameter isTLS: Whether the proxy connects to the replicas over TLS, which the built-in pages do not support.
     package static func name(ofRoute key: String, isTLS: Bool = false) -> String {
         isTLS ? "\(key).tls.path" : "\(key).path"
     }
@@ -74,10 +77,10 @@ package enum ProxyNames {
     package static func name(ofTarget target: String, port: String) -> String { "\(port).\(target)" }
 
     /// - Parameters:
-    ///   - challenge: what answers for a host and a token.
-    ///   - table: the replicas of a file's name; empty if none runs, nil if no app has it.
-    ///   - isSecure: whether a host, or a wildcard, has HTTPS.
-    /// - Returns: nil where the bytes are not a query.
+    ///   - challenge: Returns the server that answers the ACME challenge for a host name and token.
+    ///   - table: Returns the replicas for a file name: empty if none is running, or nil if no app has the name.
+    ///   - isSecure: Returns whether a host name or wildcard uses HTTPS.
+    /// - Returns: The response, or nil if the bytes are not a query.
     static func respond(
         _ bytes: [UInt8],
         pages: Pages,
@@ -103,7 +106,7 @@ package enum ProxyNames {
         case ("address", .srv) where labels.count == 3:
             guard let target = ProxyTarget(dialed: "\(labels[1]).:\(labels[0])") else { break }
             answer([target], in: &builder)
-        // Only the configuration names routes, never a client.
+        // Route keys come only from the proxy's configuration, never from a client.
         case ("route", .srv) where labels.count > 2, ("path", .srv):
             let isChallenge = labels[labels.count - 2] == "challenge"
             let names = labels.dropLast(2).dropFirst(isChallenge ? 1 : 0)

@@ -2,15 +2,15 @@ import Glibc
 import StellarCore
 import StellarSystem
 
-/// The proxy's nameserver, on a loopback address. It is a process of its own, which outlives the daemon: one thread, no state.
+/// The proxy's nameserver. It is a stateless, single-threaded process that listens on loopback and outlives the daemon.
 package struct ProxyNamesServer: Sendable {
-    /// A query of the proxy has some hundred bytes.
+    /// The proxy's queries are a few hundred bytes at most.
     private static let maximumBytes = 1500
 
-    /// Requests wait this long for the next replica of a host that has just lost its last one, as in a restart. The proxy tries a
-    /// replica for 5 seconds, and then would say that it does not respond.
+    /// How long requests wait for a new replica after a host name loses its last one, as in a restart. This is below
+    /// the proxy's 5-second retry limit, after which it would report the app as not responding.
     private static let timeout = Duration.seconds(4)
-    /// Nothing listens there, so that the proxy tries again.
+    /// An address that nothing listens on, which makes the proxy retry.
     private var nobody: ProxyTarget { ProxyTarget(address: IPv4Address(127, 0, 0, 4), port: pages.unavailable.port) }
 
     private let table: ProxyTable
@@ -19,16 +19,16 @@ package struct ProxyNamesServer: Sendable {
     private let pages: ProxyNames.Pages
 
     /// - Parameters:
-    ///   - storage: Caddy's, which has the challenges that authorities request.
-    ///   - port: on 127.0.0.1.
+    ///   - storage: Caddy's storage directory, which contains the pending ACME challenges.
+    ///   - port: The port to listen on at 127.0.0.1.
     package init(table: ProxyTable, storage: String, port: UInt16, pages: ProxyNames.Pages) {
         (self.table, self.storage, self.port, self.pages) = (table, storage, port, pages)
     }
 
-    /// Serves for ever, in the place of an earlier server on the port.
+    /// Takes over the port from any previous server and serves forever.
     ///
-    /// - Parameter ready: called when it has the port.
-    /// - Returns: the number of the error (errno(3)) if the port cannot be used.
+    /// - Parameter ready: Called once the port is bound.
+    /// - Returns: The `errno` if the port cannot be used.
     package func run(ready: () -> Void) -> Int32 {
         let descriptor = LoopbackSocket.takeOver(port: port)
         guard descriptor >= 0 else { return -descriptor }
@@ -44,8 +44,8 @@ package struct ProxyNamesServer: Sendable {
         return isNews ? [nobody] : replicas
     }
 
-    /// Any server of Caddy answers a challenge that is in its storage. Another node may have ordered, and then it comes in a moment.
-    /// A file of an earlier order does not count.
+    /// Returns the target for an ACME challenge. Any Caddy server can answer a challenge in its storage. If another
+    /// node placed the order, the file arrives shortly. Files from earlier orders are ignored.
     private func challenge(of host: String, _ token: String) -> ProxyTarget {
         guard ProxyTable.isFileName(host), !token.isEmpty else { return nobody }
         var found = glob_t()
@@ -55,14 +55,14 @@ package struct ProxyNamesServer: Sendable {
         }
         let isKnown = (0..<Int(found.gl_pathc)).contains { index in
             let text = found.gl_pathv[index].flatMap { ProcFile.read(String(cString: $0)) } ?? ""
-            // Names have no case.
+            // DNS names are case-insensitive.
             return text.lowercased().contains("\"\(token)\"")
         }
         return isKnown ? pages.redirect : nobody
     }
 
     private func answer(_ descriptor: Int32, _ buffer: inout [UInt8]) {
-        // An address of a client, which only the kernel reads.
+        // The client's address, which is only passed back to the kernel.
         var client = [UInt8](repeating: 0, count: MemoryLayout<sockaddr_storage>.size)
         var length = socklen_t(client.count)
         let count = client.withUnsafeMutableBytes { address in

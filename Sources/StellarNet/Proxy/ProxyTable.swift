@@ -1,25 +1,25 @@
 import Glibc
 import StellarSystem
 
-/// The replicas of each host, as a folder with a file for each host: one `address:port` a line.
+/// A directory that lists the replicas of each host name: one file per host name, with one `address:port` per line.
 ///
-/// Beside it, a folder has an empty file for each host with HTTPS. The daemon writes both, and the proxy's nameserver reads them for
-/// each query. So the nameserver has no state, and the proxy goes
-/// on with what was true last while the daemon does not run.
+/// A sibling directory has an empty file for each host name that uses HTTPS. The daemon writes both, and the proxy's
+/// nameserver reads them for every query. The nameserver is therefore stateless, and the proxy keeps using the last
+/// known replicas while the daemon is down.
 package struct ProxyTable: Sendable {
     package var directory: String
 
-    /// The start of the names of routes' files, which no host name has.
+    /// The prefix of route files. No host name can start with it.
     static let routePrefix = "="
 
-    /// The name of the file of a route that the proxy's configuration has.
+    /// Returns the file name for a route in the proxy's configuration.
     package static func file(ofRoute key: String) -> String { routePrefix + key }
 
     package init(directory: String) {
         self.directory = directory
     }
 
-    /// - Parameter backends: nil removes the host.
+    /// - Parameter backends: The replicas, or nil to remove the host name.
     /// - Throws: `FileReplacement.Failure`.
     package func set(_ host: String, _ backends: [ProxyTarget]?) throws {
         guard Self.isFileName(host) else { return }
@@ -31,13 +31,13 @@ package struct ProxyTable: Sendable {
         try FileReplacement.replace("\(directory)/\(host)", with: Array(lines.utf8), mode: 0o644, isDurable: false)
     }
 
-    /// The replicas of a host; nil for one that is not there.
+    /// Returns the replicas of a host name, or nil if it is unknown.
     package func backends(_ host: String) -> [ProxyTarget]? {
         guard Self.isFileName(host) else { return nil }
         return ProcFile.read("\(directory)/\(host)")?.split(separator: "\n").compactMap { ProxyTarget(String($0)) }
     }
 
-    /// The folder with a file for each host with HTTPS.
+    /// The directory with one file for each host name that uses HTTPS.
     package var secureDirectory: String {
         directory.lastIndex(of: "/").map { "\(directory[..<$0])/tls" } ?? "tls"
     }
@@ -45,7 +45,7 @@ package struct ProxyTable: Sendable {
     /// Whether a host has HTTPS.
     func isSecure(_ host: String) -> Bool { Self.isFileName(host) && access("\(secureDirectory)/\(host)", F_OK) == 0 }
 
-    /// How long the replicas of a host are what they are; nil for a host that is not there.
+    /// Returns the time since a host name's replicas last changed, or nil if it is unknown.
     func age(of host: String) -> Duration? {
         var (status, now) = (stat(), timespec())
         guard Self.isFileName(host), stat("\(directory)/\(host)", &status) == 0 else { return nil }
@@ -53,7 +53,7 @@ package struct ProxyTable: Sendable {
         return .seconds(now.tv_sec - status.st_mtim.tv_sec) + .nanoseconds(now.tv_nsec - status.st_mtim.tv_nsec)
     }
 
-    /// Names come from clients of the proxy: nothing else may be read.
+    /// Whether `host` is safe to use as a file name. Host names come from untrusted clients.
     static func isFileName(_ host: String) -> Bool {
         !host.isEmpty && host.utf8.count <= 253 && !host.hasPrefix(".")
             && (host.hasPrefix(routePrefix) ? host.dropFirst() : host[...]).utf8.allSatisfy { byte in

@@ -111,7 +111,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         zip(spec(given: nil)?.services ?? [], spec(given: current)?.services ?? []).compactMap { given, kept in
             guard given.replicas != kept.replicas else { return nil }
             return
-                "\(app).\(kept.name) stays scaled to \(kept.replicas); to change that, write \"replicas\" into the file"
+                "\(app).\(kept.name) stays scaled to \(kept.replicas); to change that, set \"replicas\" in the app file"
         }
     }
 
@@ -208,7 +208,7 @@ package enum AppCommand: Sendable, Hashable, Codable {
         guard try Selection(parsing: name).replica == nil else {
             throw AppError(
                 .invalidArgument,
-                "\(name) is one replica; \(isStop ? "stop" : "start") its service, or scale it"
+                "cannot \(isStop ? "stop" : "start") the single replica \(name); specify its service, or use sctl scale"
             )
         }
         try current.checkNoRollout()
@@ -219,7 +219,8 @@ package enum AppCommand: Sendable, Hashable, Codable {
             if !isStop, candidate.replicas == 0 { counts[candidate.name] = current.stopped[candidate.name] }
         }
         guard !counts.isEmpty else {
-            throw AppError(.failedPrecondition, "nothing of \(name) \(isStop ? "runs" : "was stopped")")
+            let state = isStop ? "running" : "stopped"
+            throw AppError(.failedPrecondition, "\(name) has no \(state) services to \(isStop ? "stop" : "start")")
         }
         return counts
     }

@@ -56,7 +56,7 @@ struct CommandChecks {
     private func check(_ service: Service, of app: String) throws {
         if let owner = ImageReference(service.image)?.owner, owner != app {
             let advice = "push it for this app with: sctl images push IMAGE --app \(app)"
-            throw AppError(.permissionDenied, "image \(service.image) belongs to the app \(owner); \(advice)")
+            throw AppError(.permissionDenied, "image \(service.image) belongs to app \(owner); \(advice)")
         }
         guard service.build == nil else {
             let advice = "deploy the file with sctl, or push the image and remove \"build\""
@@ -72,13 +72,13 @@ struct CommandChecks {
         if let (host, holder) = ProxyRoutes.holder(of: app, among: context.cache.current.apps.values) {
             throw AppError(
                 .alreadyExists,
-                "host \(host) is served by app \(holder); use another one, or change that app"
+                "host name \(host) is already used by app \(holder); choose another name, or change that app"
             )
         }
         if let place = ProxyRoutes.placeWithTwoSettings(of: app) {
             throw AppError(
                 .invalidArgument,
-                "the endpoints of \(place) differ in their config; give them the same, or different paths"
+                "the endpoints of \(place) have conflicting configs; use the same config, or different paths"
             )
         }
         try await context.environment.checkProxySettings(of: app)

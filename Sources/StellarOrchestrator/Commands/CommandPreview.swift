@@ -50,7 +50,7 @@ package struct CommandPreview: Sendable {
             } else if service.startsFirst {
                 "an extra replica cannot be started"
             } else if service.update.order == nil {
-                "it keeps data on its node"
+                "it stores data on its node"
             } else {
                 "its update order is stop_first"
             }

@@ -219,7 +219,7 @@ package struct CommandRunner: Sendable {
         } catch {
             throw AppError(of: error)
         }
-        return pending.pulls.end(name, as: "a later create of \(name) replaced this one")
+        return pending.pulls.end(name, as: "superseded by a newer deploy of \(name)")
     }
 
     // MARK: Commands that start replicas
@@ -376,7 +376,7 @@ package struct CommandRunner: Sendable {
         let outcome = await context.dispatcher.apply(records, plan, on: Set(nodes), .noticed, progress)
         try context.dispatcher.checkNotSuperseded(outcome, app: name)
         if let error = SlotFailure.error(outcome.failures, withLog: false) {
-            throw AppError(error.code, "\(error.message); it is tried again until it is gone")
+            throw AppError(error.code, "\(error.message); Stellar will keep trying to remove it")
         }
         return records.version.command
     }

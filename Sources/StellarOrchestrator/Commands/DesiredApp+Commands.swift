@@ -29,11 +29,11 @@ extension DesiredApp {
     func scalableService(_ name: String) throws -> String {
         let selection = try Selection(parsing: name)
         guard selection.replica == nil else {
-            throw AppError(.invalidArgument, "\(name) is one replica; scale its service")
+            throw AppError(.invalidArgument, "cannot scale the single replica \(name); specify its service")
         }
         guard selection.service != nil || app.services.count == 1 else {
             let names = app.services.map { "\(app.name).\($0.name)" }.joined(separator: ", ")
-            throw AppError(.invalidArgument, "\(name) has several services; say which: \(names)")
+            throw AppError(.invalidArgument, "\(name) has several services; specify one: \(names)")
         }
         guard let service = app.services.first(where: { selection.service ?? $0.name == $0.name }) else {
             throw AppError.notFound(name)
@@ -41,7 +41,8 @@ extension DesiredApp {
         guard !service.isGlobal else {
             throw AppError(
                 .failedPrecondition,
-                "\(app.name).\(service.name) has one replica on each node; to change that, remove its \"mode\""
+                "\(app.name).\(service.name) is a global service (one replica per node); "
+                    + "to scale it, remove its \"mode\""
             )
         }
         if let rollout, rollout.state == .paused,
@@ -96,12 +97,12 @@ extension DesiredApp {
     }
 
     func changingRollout(_ change: AppCommand.RolloutChange, _ input: PlacementInput) throws -> DesiredApp {
-        guard rollout != nil else { throw AppError(.failedPrecondition, "no rollout of \(app.name) is under way") }
+        guard rollout != nil else { throw AppError(.failedPrecondition, "no rollout of \(app.name) is in progress") }
         var next = self
         switch change {
         case .pause: next.rollout?.set(.paused, because: "")
         case .resume: next.rollout?.set(.running, because: "")
-        case .undo: next = try rollback(input, broken: [], because: "it was undone")
+        case .undo: next = try rollback(input, broken: [], because: "the rollout was undone by a user")
         }
         return next
     }
@@ -114,12 +115,12 @@ extension DesiredApp {
             let advice =
                 rollout.isFirstDeploy
                 ? "deploy it again, or remove it: sctl rm \(app.name)"
-                : "first: sctl apps rollout resume \(app.name), or undo"
+                : "resume or undo it first: sctl apps rollout resume \(app.name)"
             throw AppError(.failedPrecondition, "the rollout of \(app.name) is paused\(reason); \(advice)")
         }
         throw AppError(
             .failedPrecondition,
-            "\(app.name) is changing to a new version; wait until it has (see: sctl why \(app.name)), or first: "
+            "a rollout of \(app.name) is in progress; wait for it to finish (see: sctl why \(app.name)), or undo it: "
                 + "sctl apps rollout undo \(app.name)"
         )
     }

@@ -150,7 +150,7 @@ final class PendingCommands: Sendable {
         _ body: @escaping @Sendable () async throws -> Result
     ) async throws -> Result {
         let changes = context.cache.changes()
-        return try await pulls.run(name, isEndedAs: "app \(name) was deleted meanwhile") {
+        return try await pulls.run(name, isEndedAs: "app \(name) was deleted during this command") {
             try await withThrowingTaskGroup(of: Result.self) { group in
                 group.addTask { try await body() }
                 group.addTask {

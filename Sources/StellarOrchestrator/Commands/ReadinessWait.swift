@@ -68,7 +68,7 @@ struct ReadinessWait: Sendable {
                         event.message = gate.waitMessage(for: replica, now: context.clock.now)
                     } else if !available.contains(replica.node) {
                         event.state = .waiting
-                        event.message = (nodes.first { $0.id == replica.node } ?? .unknown(replica.node)).whatWaits
+                        event.message = (nodes.first { $0.id == replica.node } ?? .unknown(replica.node)).waitingMessage
                     }
                     if shown.updateValue(event, forKey: replica.id) != event { progress(event) }
                 }

@@ -39,7 +39,7 @@ package struct ReplicaRestarter: Sendable {
             var isAnyReached = false
             for batch in Self.batches(of: selected).map({ $0.sorted() }) {
                 if let failed = failures.first {
-                    let message = "not restarted, because of \(failed.id): \(failed.reason)"
+                    let message = "not restarted, because \(failed.id) failed: \(failed.reason)"
                     for id in batch {
                         progress(
                             SlotProgress(id: id, node: desired.assignment[id] ?? "", state: .waiting, message: message)

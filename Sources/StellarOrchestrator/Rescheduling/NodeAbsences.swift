@@ -41,6 +41,11 @@ struct NodeAbsences: Sendable {
         }
     }
 
+    /// Counts every absence from `now`. While this node's own link is down, the silence of the others says nothing about them.
+    mutating func restart(now: Instant) {
+        for (node, period) in periods where period.isUnavailable { periods[node]?.since = max(period.since, now) }
+    }
+
     /// How long a node has been down; nil if it is up.
     func absence(of node: String, now: Instant) -> Duration? {
         periods[node].flatMap { $0.isUnavailable ? now - $0.since : nil }

@@ -57,7 +57,7 @@ package struct NodeMaintenance: Sendable {
                 } else if replica.reasonToStay == nil, desired.nodes(for: [id], of: service, input).isEmpty {
                     replica.status = "no other node has room for it"
                 } else if desired.rollout?.state == .running {
-                    replica.status = "it waits for the rollout of \(app)"
+                    replica.status = "waiting for the rollout of \(app)"
                 }
                 found.append(replica)
             }
@@ -66,7 +66,7 @@ package struct NodeMaintenance: Sendable {
         let listed = Set(found.map(\.id))
         let stopping = context.store.entries(in: Tables.replicas, under: node)
             .compactMap { Tables.replicas.key(of: $0)?.child }.filter { !listed.contains($0) }
-        return found + stopping.map { Replica(id: $0, target: apps[$0.app]?.assignment[$0], status: "it still stops") }
+        return found + stopping.map { Replica(id: $0, target: apps[$0.app]?.assignment[$0], status: "still stopping") }
     }
 
     /// Moves replicas from busy nodes to idle ones. This never happens automatically, because each move restarts a replica.
@@ -96,7 +96,7 @@ package struct NodeMaintenance: Sendable {
 
     private func checkExists(_ node: String) async throws {
         let isKnown = await context.nodes().contains { $0.id == node } || context.store.machines.contains(node)
-        guard isKnown else { throw AppError(.notFound, "there is no node \(node)") }
+        guard isKnown else { throw AppError(.notFound, "node \(node) not found") }
     }
 }
 

@@ -61,6 +61,10 @@ actor Rescheduler {
     private func reconcile() async {
         let nodes = await allNodes()
         let conditions = observe(nodes)
+        if await context.environment.isCutOff() {
+            absences.restart(now: context.clock.now)
+            return controller.wake(after: Self.period)
+        }
         let apps = context.cache.current.apps.filter { _, desired in
             isDisrupted(desired, conditions) || desired.app.services.contains(where: \.isGlobal)
         }
@@ -69,9 +73,7 @@ actor Rescheduler {
         deadlines = deadlines.filter { apps[$0.key.id.app]?.assignment[$0.key.id] == $0.key.node }
         processes = processes.filter { apps[$0.key.id.app] != nil }
         guard !apps.isEmpty else { return }
-        guard context.store.hasSynced, await !context.environment.isCutOff() else {
-            return controller.wake(after: Self.period)
-        }
+        guard context.store.hasSynced else { return controller.wake(after: Self.period) }
         let skipped = idleApps
         var budget = Self.maximumMoves - startingMoves(of: apps, nodes)
         for name in apps.keys.sorted() where !skipped.contains(name) {
@@ -177,9 +179,9 @@ actor Rescheduler {
             due[name] = nil
             budget = planner.budget
             for (id, node) in next.assignment.entries where desired.assignment[id] != node {
-                let reason = next.moves[id]?.reason.rawValue ?? "its node is back"
+                let reason = next.moves[id]?.reason.rawValue ?? "its node recovered"
                 context.logger.notice(
-                    "replica moves",
+                    "moving a replica",
                     metadata: [
                         "slot": "\(id)", "from": "\(desired.assignment[id] ?? "")", "to": "\(node)",
                         "because": "\(reason)",

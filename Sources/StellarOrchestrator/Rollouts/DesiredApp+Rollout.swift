@@ -17,7 +17,7 @@ extension DesiredApp {
         guard first.rollout?.stages.isEmpty == false else { return self }
         throw AppError(
             .invalidArgument,
-            "\(app.name) is too large to be deployed in order; split it, or remove depends_on, pre_start and jobs"
+            "\(app.name) is too large to deploy in dependency order; split it, or remove depends_on, pre_start and jobs"
         )
     }
 

@@ -175,7 +175,7 @@ struct StagePlanner {
                 } else if replicas.isEmpty {
                     next.rollout?.stages[name] = nil
                 } else {
-                    messages[name] = "waiting for node \(replicas[0].node), to run \(desired.describeStep(of: name))"
+                    messages[name] = "waiting for node \(replicas[0].node) to run \(desired.describeStep(of: name))"
                 }
             } else {
                 next.rollout?.stages[name] = nil

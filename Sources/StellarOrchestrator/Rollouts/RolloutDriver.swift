@@ -121,7 +121,8 @@ struct RolloutDriver {
                 )
                 let state =
                     isReachable
-                    ? "which is still running" : "but some of its nodes are unreachable and do not know that yet"
+                    ? "which is still running"
+                    : "but some of its nodes are unreachable and have not received the rollback yet"
                 throw AppError(
                     .aborted,
                     "\(desired.rollbackReason). \(name) was rolled back to its previous version, \(state)"
@@ -197,7 +198,7 @@ struct RolloutDriver {
                         id: id,
                         node: node,
                         state: lost == nil ? .running : .waiting,
-                        message: lost?.whatWaits ?? ""
+                        message: lost?.waitingMessage ?? ""
                     )
                 )
             }
@@ -318,12 +319,12 @@ struct RolloutDriver {
         else { return false }
         deferred[id] = node
         waiting[id] = nil
-        progress(SlotProgress(id: id, node: node, state: .waiting, message: "it waits for \(node): \(problem)"))
+        progress(SlotProgress(id: id, node: node, state: .waiting, message: "waiting for \(node): \(problem)"))
         return true
     }
 
     private mutating func abort(_ desired: DesiredApp, _ version: AppVersion, _ failure: SlotFailure) async throws {
-        let reason = "\(failure.id) does not work: \(failure.reason)"
+        let reason = "\(failure.id) failed: \(failure.reason)"
         try await abort(desired, version, service: failure.id.service, broken: [failure.id], because: reason)
     }
 

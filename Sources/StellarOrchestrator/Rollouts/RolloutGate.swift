@@ -73,7 +73,7 @@ struct RolloutGate: Sendable {
             }
             let last =
                 replica.status.map { ": \($0.state == .known(.running) ? condition(of: replica) : $0.summary)" } ?? ""
-            return .failed(replica.id, "it was not ready within \(limit) (progress_deadline)\(last)")
+            return .failed(replica.id, "not ready within \(limit) (progress_deadline)\(last)")
         }
         return pending.isEmpty ? .passed : .wait(pending.map(\.id))
     }
@@ -84,15 +84,15 @@ struct RolloutGate: Sendable {
         let left = max((update.progressDeadline - (now - lastProgress)).components.seconds, 0)
         let step: Int64 = left > 60 ? 30 : 10
         let time = GoDuration.format(.seconds((left + step - 1) / step * step))
-        return "waiting until it is ready, \(time) left; \(condition(of: replica))"
+        return "waiting to become ready, \(time) left; \(condition(of: replica))"
     }
 
     private func condition(of replica: Replica) -> String {
         guard let status = replica.status, status.state == .known(.running) else { return "it is not running yet" }
         guard status.health == nil || status.health == .known(.healthy) else {
-            return status.healthReason ?? "its check has not passed yet"
+            return status.healthReason ?? "its health check has not passed yet"
         }
-        return "it must run for \(GoDuration.format(status.minimumAge(for: replica.service)))"
+        return "it must stay up for \(GoDuration.format(status.minimumAge(for: replica.service)))"
     }
 
     private mutating func state(of replica: Replica, now: Instant) -> State {
@@ -109,7 +109,7 @@ struct RolloutGate: Sendable {
         }
         if runs[replica.id]?.pid != status.pid { runs[replica.id] = (status.pid, now) }
         switch status.health {
-        case .known(.unhealthy): return .failed("it is unhealthy: \(status.healthReason ?? "")")
+        case .known(.unhealthy): return .failed("unhealthy: \(status.healthReason ?? "")")
         case .known(.starting), .unknown: return .pending
         case .known(.healthy), nil:
             let ready = (runs[replica.id]?.since ?? now) + status.minimumAge(for: replica.service)

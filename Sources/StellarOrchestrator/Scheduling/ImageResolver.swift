@@ -58,8 +58,8 @@ struct ImageResolver {
             throw AppError(.notFound, "image \(image) is not in the cluster; deploy with a build, or push it first")
         }
         guard !(pushed.isRestricted && isPrivileged) else {
-            let advice = "this app has privileges on its nodes, so push the image again with the role admin"
-            throw AppError(.permissionDenied, "image \(image) was pushed with the role deploy; \(advice)")
+            let advice = "this app is privileged, so push the image again with the admin role"
+            throw AppError(.permissionDenied, "image \(image) was pushed with the deploy role; \(advice)")
         }
         return pushed.digest
     }
@@ -73,7 +73,7 @@ struct ImageResolver {
             let image = try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask {
                     try await context.clock.sleep(for: Self.reportDelay)
-                    report("waits for the registry of \(service.image)")
+                    report("waiting for the registry of \(service.image)")
                 }
                 defer { group.cancelAll() }
                 return try await context.agent.resolve(service.image, policy)
@@ -92,7 +92,7 @@ struct ImageResolver {
             var found = await firstDigest(of: service.image, policy, on: nodes)
             if found == nil { found = await copy }
             guard let found else { throw error }
-            report("\(found.node) knows the image \(service.image)")
+            report("resolved image \(service.image) on \(found.node)")
             return found.digest
         }
     }

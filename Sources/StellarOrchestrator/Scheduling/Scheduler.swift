@@ -71,7 +71,7 @@ struct Scheduler {
                 // One node is unavailable, so probe all remaining nodes in parallel before placing again. Otherwise each
                 // unresponsive node would be found in a separate attempt, with its own timeout.
                 for node in await silent(nodes.filter { excluded[$0.id] == nil }) {
-                    excluded[node] = Cause(.unavailable, "it does not respond")
+                    excluded[node] = Cause(.unavailable, "it is not responding")
                 }
                 continue
             }
@@ -107,7 +107,7 @@ struct Scheduler {
             load: apps.values.load(without: app)
         )
         for view in unavailable { input.reasons[view.id] = store.reasonAgainst(view.id) ?? view.standing }
-        for (id, cause) in excluded { input.reasons[id] = "\(id) cannot work now: \(cause.message)" }
+        for (id, cause) in excluded { input.reasons[id] = "\(id) is unavailable: \(cause.message)" }
         input.cordoned = Set(
             nodes.filter { $0.isAvailable && excluded[$0.id] == nil && store.schedule(of: $0.id) != nil }.map(\.id)
         )
@@ -191,10 +191,10 @@ struct Scheduler {
             let advice =
                 isOwnProxy
                 ? "if that is Stellar's proxy, first deploy without the app's endpoints (x-ports), and then publish the port"
-                : "stop it, or publish another port"
+                : "stop that process, or publish another port"
             throw AppError(
                 .failedPrecondition,
-                "port \(conflict.port) of node \(conflict.node) is taken by \(conflict.process); \(advice)"
+                "port \(conflict.port) on node \(conflict.node) is in use by \(conflict.process); \(advice)"
             )
         }
     }

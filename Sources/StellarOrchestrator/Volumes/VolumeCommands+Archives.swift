@@ -40,7 +40,7 @@ extension VolumeCommands {
         case .missing: return (volume, node ?? home)
         case .unreachable, .conflict:
             if let node { return (volume, node) }
-            let reason = home.isEmpty ? "has several primaries" : "is on \(home), which is not reachable"
+            let reason = home.isEmpty ? "has several primaries" : "is on \(home), which is unreachable"
             throw AppError(.failedPrecondition, "volume \(volume) \(reason). Choose the node to restore to with --node")
         case .deleted:
             throw AppError(.notFound, "volume \(volume) was deleted. Create it first: sctl volumes create \(volume)")

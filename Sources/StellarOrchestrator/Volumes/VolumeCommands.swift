@@ -80,7 +80,7 @@ package struct VolumeCommands: Sendable {
         if requested == nil, let service = services.first(where: { !$0.pinningPaths.isEmpty }) {
             throw AppError(
                 .failedPrecondition,
-                "\(app).\(service.name) also has bind mounts, which do not move. Copy them yourself, and then name "
+                "\(app).\(service.name) also has bind mounts, which do not move. Copy them yourself, and then specify "
                     + "the node: sctl volumes move \(volumes[0]) --to NODE"
             )
         }
@@ -144,7 +144,8 @@ package struct VolumeCommands: Sendable {
         guard let requested else {
             throw AppError(
                 .failedPrecondition,
-                replicas.isEmpty ? "no other node can take volume \(volumes[0])" : "no other node can run \(replicas)"
+                replicas.isEmpty
+                    ? "no other node is available for volume \(volumes[0])" : "no other node can run \(replicas)"
             )
         }
         throw AppError(.failedPrecondition, reason ?? "\(requested) has no room for \(replicas)")
@@ -181,9 +182,9 @@ package struct VolumeCommands: Sendable {
             }
             let source = VolumeReport.describe(holder, now: context.clock.unixSeconds)
             let writes =
-                holder.status.updatedAt.map { "and all writes after \(WallClock.rfc3339($0)) are lost" }
+                holder.status.updatedAt.map { "and all writes after \(WallClock.rfc3339($0)) will be lost" }
                 ?? "without the writes made on other nodes, whose data is kept as diverged"
-            return "volume \(report.volume) continues from \(source), \(writes)"
+            return "volume \(report.volume) will continue from \(source), \(writes)"
         }
         return try await replacePrimary(of: group, by: .promote, on: node, losses: losses, isConfirmed: isConfirmed)
     }
@@ -199,7 +200,7 @@ package struct VolumeCommands: Sendable {
         _ = try await group(named: name)
         let losses = reports.map { report in
             let copy = report.others.first.map { ", although \($0.node) has data that you could promote instead" }
-            return "volume \(report.volume) starts empty\(copy ?? "")"
+            return "volume \(report.volume) will start empty\(copy ?? "")"
         }
         let home = reports[0].condition == .unreachable ? nil : reports[0].primary?.node
         var chosen = node ?? home
@@ -225,7 +226,9 @@ package struct VolumeCommands: Sendable {
             "\($0.item.status.volume)" == name && item ?? $0.item.id == $0.item.id
         }
         guard let volume = VolumeID(name), let (node, found) = items.max(by: { $0.item.hasOlderData(than: $1.item) })
-        else { throw AppError(.notFound, "the trash has no such data of \"\(name)\" (see: sctl volumes list --trash)") }
+        else {
+            throw AppError(.notFound, "no matching data for \"\(name)\" in the trash (see: sctl volumes list --trash)")
+        }
         try checkAccess(to: [volume])
         await context.dispatcher.catchUp(volume.app)
         let catalog = context.cache.volumeCatalog(of: volume.app)
@@ -241,7 +244,8 @@ package struct VolumeCommands: Sendable {
         let isComplete = found.status.handover.contains { $0.node == nil && catalog.claims(of: volume) == [$0] }
         let losses =
             isComplete
-            ? [] : ["volume \(volume) goes back to its data of \(time) on \(node), and all later writes are lost"]
+            ? []
+            : ["volume \(volume) will revert to its data from \(time) on \(node), and all later writes will be lost"]
         return try await replacePrimary(
             of: [report],
             by: .undelete(item: found.id),
@@ -270,7 +274,7 @@ package struct VolumeCommands: Sendable {
             let hint = diverged.map { ". \($0.sizeHint)" } ?? ""
             throw AppError(
                 .failedPrecondition,
-                "this can lose data: \(losses.joined(separator: "; "))\(hint). To go ahead, add --yes"
+                "this can lose data: \(losses.joined(separator: "; "))\(hint). To continue, add --yes"
             )
         }
         let volumes = reports.map(\.volume)
@@ -298,7 +302,10 @@ package struct VolumeCommands: Sendable {
         let target = VolumeID(newName).flatMap { $0.isOfImage ? $0 : nil }
         let renamed = try target ?? Self.newName(newName.contains(".") ? newName : "\(report.volume.app).\(newName)")
         guard renamed.app == report.volume.app else {
-            throw AppError(.invalidArgument, "a volume cannot change its app; use sctl volumes backup and restore")
+            throw AppError(
+                .invalidArgument,
+                "cannot rename a volume into another app; use sctl volumes backup and restore"
+            )
         }
         guard report.condition == .ready, let node = report.primary?.node else {
             throw AppError(.failedPrecondition, report.problem(now: context.clock.unixSeconds) ?? "")
@@ -316,7 +323,7 @@ package struct VolumeCommands: Sendable {
         let report = try await report(named: name)
         let volume = report.volume
         guard volume.description == name else {
-            throw AppError(.invalidArgument, "name the volume to delete: \(volume)")
+            throw AppError(.invalidArgument, "specify the full name of the volume to delete: \(volume)")
         }
         if node == nil, report.condition == .conflict {
             throw AppError(.failedPrecondition, report.problem(now: context.clock.unixSeconds) ?? "")
@@ -362,7 +369,7 @@ package struct VolumeCommands: Sendable {
 
     private func ambiguous(_ name: String, _ volumes: [VolumeID]) -> AppError {
         let names = volumes.prefix(10).map(\.description).joined(separator: ", ")
-        return AppError(.invalidArgument, "\(name) has several volumes; name one of them: \(names)")
+        return AppError(.invalidArgument, "\(name) has several volumes; specify one: \(names)")
     }
 
     private static func newName(_ name: String) throws -> VolumeID {
@@ -398,7 +405,7 @@ package struct VolumeCommands: Sendable {
 
     private func availableNode(_ name: String) async throws -> NodeView {
         guard let view = await context.nodes().first(where: { $0.id == name }) else {
-            throw AppError(.notFound, "there is no node \(name)")
+            throw AppError(.notFound, "node \(name) not found")
         }
         guard view.isAvailable else { throw AppError(.unavailable, view.standing) }
         return view

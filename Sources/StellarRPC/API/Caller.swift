@@ -1,23 +1,23 @@
-/// The client that made a call, as its connection identifies it.
+/// The client that made a call, as identified by its connection.
 public enum Caller: Sendable, Hashable {
-    /// A process of this host, over the unix socket at `path`. The mode of the socket's file decides who can connect.
-    /// `user` is the id of its user when it connected; nil where the system does not say.
+    /// A local process connected to the Unix socket at `path`. The socket's file mode controls access. `user` is the
+    /// process's user ID at connect time, or nil if the system does not report it.
     case unix(path: String, user: UInt32? = nil)
-    /// A host that reached the port, over plain TCP.
+    /// A client connected over plaintext TCP.
     case tcp(Ends)
-    /// The same over TLS. The certificate is nil where the client sent none; one that was sent is verified
-    /// (``RPCTLSConfiguration/ClientCertificates``).
+    /// A client connected over TLS. `certificate` is the verified client certificate, or nil if the client sent none.
+    /// See ``RPCTLSConfiguration/ClientCertificates``.
     case tls(Ends, certificate: RPCPeerCertificate?)
-    /// A client of an HTTP gateway in this process, which has verified its bearer token. `identity` is the token's owner.
+    /// A client whose bearer token was verified by an in-process HTTP gateway. `identity` is the token's owner.
     case bearer(Ends, identity: String)
 
-    /// Both ends of a connection, as `HOST:PORT`.
+    /// The two addresses of a TCP connection, each as `HOST:PORT`.
     public struct Ends: Sendable, Hashable {
-        /// The remote one, such as `10.0.0.1:41200`.
+        /// The client's address, such as `10.0.0.1:41200`.
         public var client: String
-        /// The one that the client dialed, such as `10.0.0.2:9000`.
+        /// The server address that the client connected to, such as `10.0.0.2:9000`.
         public var server: String
-        /// The id of the client's user, if the client is on this host (``RPCServerConfiguration/localUser``).
+        /// The client's user ID, if the client runs on this host. See ``RPCServerConfiguration/localUser``.
         public var user: UInt32?
 
         public init(client: String, server: String, user: UInt32? = nil) {
@@ -25,7 +25,7 @@ public enum Caller: Sendable, Hashable {
         }
     }
 
-    /// What carries a connection's bytes.
+    /// The kind of socket that a connection uses.
     public enum Transport: Sendable, Hashable {
         case tcp, unix
     }
@@ -37,7 +37,7 @@ public enum Caller: Sendable, Hashable {
         }
     }
 
-    /// The remote address, such as `10.0.0.1:41200`; of a unix socket, which has none, its path: `unix:///run/x.sock`.
+    /// The client's address, such as `10.0.0.1:41200`, or the socket path, such as `unix:///run/x.sock`.
     public var address: String {
         switch self {
         case .unix(let path, _): RPCAddress.unix(path: path).description
@@ -45,7 +45,7 @@ public enum Caller: Sendable, Hashable {
         }
     }
 
-    /// Both ends of its connection; nil for a unix socket.
+    /// The addresses of the TCP connection, or nil for a Unix socket.
     public var ends: Ends? {
         switch self {
         case .unix: nil
@@ -53,7 +53,7 @@ public enum Caller: Sendable, Hashable {
         }
     }
 
-    /// The id of its user; nil unless it is known to be a process of this host.
+    /// The client's user ID, or nil unless the client is known to be a local process.
     public var user: UInt32? {
         if case .unix(_, let user) = self { user } else { ends?.user }
     }
@@ -62,16 +62,16 @@ public enum Caller: Sendable, Hashable {
         if case .tls = self { true } else { false }
     }
 
-    /// The verified certificate of the client; nil where it sent none.
+    /// The client's verified certificate, or nil if it sent none.
     public var certificate: RPCPeerCertificate? {
         if case .tls(_, let certificate) = self { certificate } else { nil }
     }
 
-    /// The subject of the client's verified certificate in the form of RFC 2253, such as `CN=admin,O=Stellar`; nil without one.
+    /// The subject of the client's verified certificate in RFC 2253 format, such as `CN=admin,O=Stellar`.
     public var subject: String? { certificate?.subject }
 }
 
 extension Caller: CustomStringConvertible {
-    /// The address, and the certificate's subject where there is one.
+    /// The client's address, followed by its certificate subject if it has one.
     public var description: String { subject.map { "\(address) (\($0))" } ?? address }
 }

@@ -1,17 +1,19 @@
 /// Decides which callers may call the methods of a service.
 ///
-/// A server consults it for each call, before the handler runs and before a message of the request is decoded.
+/// The server consults the authorizer for each call, before it decodes the request or runs the handler.
 public protocol RPCAuthorizer: Sendable {
-    /// Returns if the caller may call the method.
+    /// Checks that the caller may call the method.
     ///
-    /// - Throws: `RPCError`, as a rule with `permissionDenied`; the call ends with it. Any other error refuses too.
+    /// - Throws: An ``RPCError``, typically `permissionDenied`, which becomes the call's status. Any other error also
+    ///   rejects the call.
     func authorize(_ caller: Caller, calling method: RPCMethod) async throws
 
-    /// A call has ended, for the server's log.
+    /// Called when a call finishes, so that it can be logged.
     ///
     /// - Parameters:
-    ///   - duration: since its request came, or its first.
-    ///   - error: why it failed, also where it was refused; nil where it did not.
+    ///   - call: The finished call.
+    ///   - duration: The time since the request, or the first request message, arrived.
+    ///   - error: The reason the call failed or was rejected, or nil on success.
     func ended(_ call: RPCServerCall, after duration: Duration, _ error: RPCError?)
 }
 

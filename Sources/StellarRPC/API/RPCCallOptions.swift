@@ -1,8 +1,9 @@
-/// The options of one call: metadata, deadline, whether it waits for a connection.
+/// Per-call options for an ``RPCClient``.
 public struct RPCCallOptions: Sendable {
-    /// Sent with the request's headers.
+    /// Custom metadata to send in the request headers.
     public var metadata: RPCMetadata
-    /// The time from the start of the call until it fails with `deadlineExceeded`, on both sides.
+    /// The time after which the call fails with `deadlineExceeded`, or nil for no deadline. It is sent to the server as
+    /// `grpc-timeout` and enforced on both sides.
     public var timeout: Duration?
     /// Whether the call waits for a connection instead of failing with `unavailable` while the peer is unreachable.
     public var waitForReady: Bool

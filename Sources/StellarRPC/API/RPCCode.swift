@@ -1,4 +1,4 @@
-/// A gRPC status code. An unknown number is kept as it came.
+/// A gRPC status code, as defined in gRPC's `doc/statuscodes.md`. Unrecognized values are preserved.
 public struct RPCCode: Sendable, Hashable, RawRepresentable {
     public let rawValue: Int
 
@@ -10,7 +10,7 @@ public struct RPCCode: Sendable, Hashable, RawRepresentable {
     /// The caller cancelled the call.
     public static let cancelled = RPCCode(rawValue: 1)
     public static let unknown = RPCCode(rawValue: 2)
-    /// The argument is wrong in every state of the system.
+    /// The argument is invalid, regardless of the state of the system.
     public static let invalidArgument = RPCCode(rawValue: 3)
     public static let deadlineExceeded = RPCCode(rawValue: 4)
     public static let notFound = RPCCode(rawValue: 5)
@@ -38,7 +38,7 @@ public struct RPCCode: Sendable, Hashable, RawRepresentable {
 }
 
 extension RPCCode: CustomStringConvertible {
-    /// The protocol's name, such as `NOT_FOUND`; `CODE_<n>` for numbers that have none.
+    /// The canonical name, such as `NOT_FOUND`, or `CODE_<n>` for an unrecognized code.
     public var description: String {
         Self.names.indices.contains(rawValue) ? Self.names[rawValue] : "CODE_\(rawValue)"
     }

@@ -1,13 +1,13 @@
-/// The status of a call that is not OK.
+/// A gRPC status other than OK.
 ///
-/// A client's call throws it. A handler throws it to end its call with this status.
+/// Client calls throw this error when they fail. A handler throws it to end its call with a specific status.
 public struct RPCError: Error, Sendable, Hashable {
     public var code: RPCCode
-    /// The reason for people: names the object and, where there is one, the fix.
+    /// A human-readable description of the failure, sent as `grpc-message`.
     public var message: String
-    /// The trailing metadata of the status, received or to be sent.
+    /// The trailing metadata that accompanies the status.
     public var metadata: RPCMetadata
-    /// The TLS error, where the call failed because TLS could not be established. It is not sent to the peer.
+    /// The underlying TLS error, if the call failed because TLS could not be established. It is not sent to the peer.
     public var tls: RPCTLSError?
 
     public init(_ code: RPCCode, _ message: String, metadata: RPCMetadata = [:], tls: RPCTLSError? = nil) {

@@ -1,18 +1,18 @@
 public import NIOCore
 
-/// The messages of one direction of a call, in order. One task at a time can read them, once.
+/// An ordered stream of request or response messages. It can be iterated only once, by one task at a time.
 public struct RPCMessages: AsyncSequence, Sendable {
     public typealias Element = ByteBuffer
 
-    /// nil where the handler received its one request as an argument.
+    /// Nil if the handler received its single request as an argument.
     let inbox: MessageInbox?
 
     public struct AsyncIterator: AsyncIteratorProtocol {
         let inbox: MessageInbox?
 
-        /// The next message; nil after the last one.
+        /// Returns the next message, or nil at the end of the stream.
         ///
-        /// - Throws: `RPCError`; `cancelled` when the reading task is cancelled.
+        /// - Throws: ``RPCError`` if the call failed, with code `cancelled` if the reading task was cancelled.
         public mutating func next() async throws -> ByteBuffer? {
             try await inbox?.next()
         }

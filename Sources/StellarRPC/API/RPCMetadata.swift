@@ -3,9 +3,9 @@
 /// Keys are kept in lower case, as HTTP/2 requires (RFC 9113 section 8.2.1). See "Custom-Metadata" in
 /// gRPC's PROTOCOL-HTTP2.
 public struct RPCMetadata: Sendable, Hashable {
-    /// One pair, in the order of the wire.
+    /// A key-value pair.
     public struct Entry: Sendable, Hashable {
-        /// One value under one key.
+        /// A text or binary value.
         public enum Value: Sendable, Hashable {
             /// Printable ASCII.
             case string(String)
@@ -17,14 +17,14 @@ public struct RPCMetadata: Sendable, Hashable {
         public let value: Value
     }
 
-    /// Every pair, in order.
+    /// All entries, in wire order.
     public private(set) var entries: [Entry] = []
 
     public init() {}
 
     public var isEmpty: Bool { entries.isEmpty }
 
-    /// The first text under a key. Setting replaces every value of the key; nil removes them.
+    /// Accesses the first text value for a key. Setting it replaces all values for the key; nil removes them.
     public subscript(key: String) -> String? {
         get {
             for entry in entries where entry.key == key {
@@ -38,14 +38,14 @@ public struct RPCMetadata: Sendable, Hashable {
         }
     }
 
-    /// Every text under a key.
+    /// Returns all text values for a key.
     public func strings(_ key: String) -> [String] {
         entries.compactMap { entry in
             if entry.key == key, case .string(let text) = entry.value { text } else { nil }
         }
     }
 
-    /// Every byte value under a key that ends in `-bin`.
+    /// Returns all binary values for a key that ends in `-bin`.
     public func binaries(_ key: String) -> [[UInt8]] {
         entries.compactMap { entry in
             if entry.key == key, case .binary(let bytes) = entry.value { bytes } else { nil }
@@ -57,13 +57,13 @@ public struct RPCMetadata: Sendable, Hashable {
         entries.append(Entry(key: key.lowercasedASCII, value: .string(text)))
     }
 
-    /// Appends bytes. Adds `-bin` to a key without it.
+    /// Appends a binary value, adding the `-bin` suffix to the key if it is missing.
     public mutating func add(_ key: String, binary bytes: [UInt8]) {
         let key = key.lowercasedASCII
         entries.append(Entry(key: key.hasSuffix("-bin") ? key : key + "-bin", value: .binary(bytes)))
     }
 
-    /// Appends all pairs of other metadata.
+    /// Appends all entries of `other`.
     public mutating func add(contentsOf other: RPCMetadata) {
         entries.append(contentsOf: other.entries)
     }
@@ -82,12 +82,12 @@ extension RPCMetadata: ExpressibleByDictionaryLiteral {
 }
 
 extension RPCMetadata: CustomStringConvertible {
-    /// The keys alone: values may be secrets.
+    /// A list of the keys. Values are omitted because they may contain secrets.
     public var description: String { "[\(entries.map(\.key).joined(separator: ", "))]" }
 }
 
 extension String {
-    /// The text with A–Z in lower case. Does not copy a text without them.
+    /// The string with A–Z lowercased. Avoids a copy if it is already lowercase.
     fileprivate var lowercasedASCII: String {
         guard utf8.contains(where: { $0 >= 0x41 && $0 <= 0x5A }) else { return self }
         return String(decoding: utf8.map { $0 >= 0x41 && $0 <= 0x5A ? $0 | 0x20 : $0 }, as: UTF8.self)

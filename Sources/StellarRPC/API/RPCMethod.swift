@@ -13,7 +13,7 @@ public struct RPCMethod: Sendable, Hashable {
         self.path = "/\(service)/\(name)"
     }
 
-    /// Parses a `:path`; nil where it is not `/<service>/<name>`.
+    /// Parses a `:path` header. Returns nil unless it has the form `/<service>/<name>`.
     package init?(path: String) {
         guard path.utf8.first == UInt8(ascii: "/"), let slash = path.lastIndex(of: "/"), slash > path.startIndex else {
             return nil

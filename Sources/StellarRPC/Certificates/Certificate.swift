@@ -1,8 +1,8 @@
 internal import COpenSSL
 
-/// A certificate that is being made, or that was read.
+/// An X.509 certificate, either parsed or under construction.
 package final class Certificate {
-    /// From when on each is valid: the beginning of 1970.
+    /// The `notBefore` time of every new certificate: the Unix epoch.
     private static let start = "19700101000000Z"
 
     private let pointer: OpaquePointer
@@ -24,7 +24,7 @@ package final class Certificate {
                 -1,
                 0
             ) == 1, X509_set_pubkey(pointer, publicKey) == 1
-        else { throw CertificateError("OpenSSL cannot make a certificate for \(subject)") }
+        else { throw CertificateError("OpenSSL cannot create a certificate for \(subject)") }
     }
 
     /// - Returns: nil if the text has no certificate.
@@ -36,24 +36,24 @@ package final class Certificate {
 
     deinit { X509_free(pointer) }
 
-    /// Its names that are URIs.
+    /// The URI subject alternative names.
     package var uris: [String] { RPCPeerCertificate(pointer)?.uris ?? [] }
 
-    /// SHA-256 of the DER form.
+    /// The SHA-256 digest of the DER encoding.
     package var fingerprint: [UInt8] { RPCPeerCertificate.sha256(pointer) ?? [] }
 
     /// A SubjectPublicKeyInfo in DER.
     package var publicKey: [UInt8] { RPCPeerCertificate.publicKey(of: pointer) }
 
-    /// In seconds since 1970; 0 for an invalid date.
+    /// The expiry time in seconds since 1970, or 0 if the date is invalid.
     package var expiry: Int64 { RPCPeerCertificate(pointer)?.expiry ?? 0 }
 
     /// Adds an extension.
     ///
-    /// - Parameter value: as in OpenSSL's configuration (x509v3_config(5)). No part of it may be a stranger's text as it is.
+    /// - Parameter value: The extension in x509v3_config(5) syntax. It must not contain unvalidated input.
     func add(_ kind: CInt, _ value: String) throws(CertificateError) {
         guard let made = X509V3_EXT_conf_nid(nil, nil, kind, value) else {
-            throw CertificateError("OpenSSL cannot make the extension \(value)")
+            throw CertificateError("OpenSSL cannot create the extension \(value)")
         }
         defer { X509_EXTENSION_free(made) }
         X509_add_ext(pointer, made, -1)
@@ -67,6 +67,6 @@ package final class Certificate {
         return pem
     }
 
-    /// This certificate alone, whatever else its text had.
+    /// The PEM encoding of this certificate only, without any other blocks from the original text.
     package var pem: String { MemoryBIO.text { PEM_write_bio_X509($0, pointer) } }
 }

@@ -1,34 +1,35 @@
 internal import COpenSSL
 internal import StellarPlatform
 
-/// An authority that makes certificates: a certificate and its key.
+/// A certificate authority (CA): a certificate and its private key.
 ///
-/// No certificate begins later than 1970, so that no clock is too early for it.
+/// All certificates are valid from 1970, so a host with a slow clock never rejects one as not yet valid.
 package struct CertificateAuthority: Sendable, Hashable {
-    /// PEM: its certificate, and during a change of the authority also that of the other one, which is accepted as well.
+    /// The CA certificate in PEM format. During a CA rotation it also contains the other trusted CA's certificate.
     package var certificate: String
-    /// PEM.
+    /// The private key in PEM format.
     package var key: String
 
     package init(certificate: String, key: String) {
         (self.certificate, self.key) = (certificate, key)
     }
 
-    /// Reads certificates and key, which are in one file, so that they never differ.
+    /// Parses a file that holds both the certificates and the key. A single file keeps them consistent.
     package init?(file text: String) {
         guard let start = text.firstRange(of: "-----BEGIN PRIVATE KEY-----")?.lowerBound else { return nil }
         self.init(certificate: String(text[..<start]), key: String(text[start...]))
     }
 
-    /// What a stranger says is its authority: only the first certificate, as ``fingerprint`` covers no other.
+    /// Creates a CA without a key from an untrusted peer's PEM text. Keeps only the first certificate, because
+    /// ``fingerprint`` covers no others.
     package init(announced text: String) { self.init(certificate: Certificate(pem: text)?.pem ?? "", key: "") }
 
     package var file: String { certificate + key }
 
-    /// The end of one that does not expire (RFC 5280, section 4.1.2.5).
+    /// The `notAfter` value for a certificate that never expires (RFC 5280, section 4.1.2.5).
     private static let noEnd = "99991231235959Z"
 
-    /// Makes a new one.
+    /// Creates a self-signed CA with a new key.
     package static func make(name: String) throws(CertificateError) -> CertificateAuthority {
         let key = try KeyPair()
         let certificate = try Certificate(subject: name, publicKey: key.pointer, end: noEnd)
@@ -37,15 +38,15 @@ package struct CertificateAuthority: Sendable, Hashable {
         return CertificateAuthority(certificate: try certificate.signed(by: key, as: certificate), key: key.pem)
     }
 
-    /// Makes a certificate for clients.
+    /// Issues a client certificate.
     ///
     /// - Parameters:
-    ///   - subject: its common name, of which people read the first 64 characters.
-    ///   - uri: the name that counts.
-    ///   - isServer: whether it is for servers, too.
-    ///   - publicKey: a SubjectPublicKeyInfo in DER, of P-256.
-    ///   - expiry: in seconds since 1970; nil for none.
-    /// - Returns: PEM.
+    ///   - subject: The common name, for display only. Truncated to 64 characters.
+    ///   - uri: The URI subject alternative name, which identifies the holder.
+    ///   - isServer: Whether the certificate is also valid for server authentication.
+    ///   - publicKey: A P-256 public key, as a DER-encoded SubjectPublicKeyInfo.
+    ///   - expiry: The expiry time in seconds since 1970, or nil for no expiry.
+    /// - Returns: The certificate in PEM format.
     package func issue(
         subject: String,
         uri: String,
@@ -54,11 +55,11 @@ package struct CertificateAuthority: Sendable, Hashable {
         expiry: Int64? = nil
     ) throws(CertificateError) -> String {
         guard let signer = KeyPair(pem: key), let issuer = Certificate(pem: certificate) else {
-            throw CertificateError("the authority's certificate or key cannot be used")
+            throw CertificateError("the CA certificate or key is invalid")
         }
         // In OpenSSL's configuration a comma begins another name.
         guard uri.utf8.allSatisfy({ (0x21...0x7E).contains($0) && $0 != UInt8(ascii: ",") }) else {
-            throw CertificateError("\(uri) is no URI")
+            throw CertificateError("invalid URI \"\(uri)\"")
         }
         let subjectKey = try PublicKey(publicKey)
         let end = expiry.map(Self.time) ?? Self.noEnd
@@ -71,15 +72,16 @@ package struct CertificateAuthority: Sendable, Hashable {
         return try certificate.signed(by: signer, as: issuer)
     }
 
-    /// Issues a certificate for an HTTPS server. It does not expire, and has no URI, so it gives no access to the cluster.
+    /// Issues a certificate for an HTTPS server. It does not expire, and has no URI, so it gives no access to the
+    /// cluster.
     ///
     /// - Parameters:
-    ///   - hosts: DNS names and IP addresses. Anything else is left out.
-    ///   - publicKey: a SubjectPublicKeyInfo in DER, of P-256.
-    /// - Returns: PEM.
+    ///   - hosts: DNS names and IP addresses. Other entries are ignored.
+    ///   - publicKey: A P-256 public key, as a DER-encoded SubjectPublicKeyInfo.
+    /// - Returns: The certificate in PEM format.
     package func issue(forHosts hosts: [String], publicKey: [UInt8]) throws(CertificateError) -> String {
         guard let signer = KeyPair(pem: key), let issuer = Certificate(pem: certificate) else {
-            throw CertificateError("the authority's certificate or key cannot be used")
+            throw CertificateError("the CA certificate or key is invalid")
         }
         let names = hosts.compactMap { host -> String? in
             var bytes = [UInt8](repeating: 0, count: 16)
@@ -95,7 +97,7 @@ package struct CertificateAuthority: Sendable, Hashable {
         return try certificate.signed(by: signer, as: issuer)
     }
 
-    /// `20261223175200Z`
+    /// Formats a Unix time as an ASN.1 GeneralizedTime, such as `20261223175200Z`.
     private static func time(_ seconds: Int64) -> String {
         var (clock, parts) = (time_t(clamping: max(0, min(seconds, 253_402_300_799))), tm())
         gmtime_r(&clock, &parts)
@@ -105,6 +107,6 @@ package struct CertificateAuthority: Sendable, Hashable {
         return "\(Int(parts.tm_year) + 1900)" + fields.map { ($0 < 10 ? "0" : "") + "\($0)" }.joined() + "Z"
     }
 
-    /// SHA-256 of its certificate.
+    /// The SHA-256 fingerprint of the CA certificate.
     package var fingerprint: [UInt8] { Certificate(pem: certificate)?.fingerprint ?? [] }
 }

@@ -9,14 +9,14 @@ package enum Digest {
         return digest
     }
 
-    /// Takes the same time for all values.
+    /// Compares two digests of the same length in constant time.
     package static func isEqual(_ one: [UInt8], _ other: [UInt8]) -> Bool {
         one.count == other.count && CRYPTO_memcmp(one, other, one.count) == 0
     }
 }
 
 extension Sequence<UInt8> {
-    /// Two lower-case digits for each byte.
+    /// The bytes as a lowercase hexadecimal string.
     package var hexadecimal: String {
         let digits = Array("0123456789abcdef".utf8)
         var text: [UInt8] = []

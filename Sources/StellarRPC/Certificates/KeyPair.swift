@@ -1,18 +1,18 @@
 internal import COpenSSL
 
-/// A private key of P-256 with its public key.
+/// A P-256 key pair.
 package final class KeyPair {
     let pointer: OpaquePointer
 
-    /// Makes a new one.
+    /// Generates a new key pair.
     package init() throws(CertificateError) {
         guard let pointer = COpenSSL_EVP_EC_gen("P-256") else {
-            throw CertificateError("OpenSSL cannot make a key of P-256")
+            throw CertificateError("OpenSSL cannot create a P-256 key")
         }
         self.pointer = pointer
     }
 
-    /// Reads one from PEM.
+    /// Parses a PEM-encoded private key.
     ///
     /// - Returns: nil if the text has no key.
     package init?(pem: String) {
@@ -25,7 +25,7 @@ package final class KeyPair {
 
     deinit { EVP_PKEY_free(pointer) }
 
-    /// PKCS #8 in PEM, not encrypted.
+    /// The private key as unencrypted PKCS #8 in PEM format.
     package var pem: String {
         MemoryBIO.text { PEM_write_bio_PrivateKey($0, pointer, nil, nil, 0, nil, nil) }
     }
@@ -33,10 +33,10 @@ package final class KeyPair {
     /// The public key as a SubjectPublicKeyInfo in DER.
     package var publicKey: [UInt8] { MemoryBIO.bytes { i2d_PUBKEY_bio($0, pointer) } }
 
-    /// Two integers of 33 bytes in DER.
+    /// The maximum size of a signature: two 33-byte integers in a DER sequence.
     package static let maximumSignatureBytes = 72
 
-    /// ECDSA with SHA-256, in DER (RFC 3279, section 2.2.3).
+    /// Returns a DER-encoded ECDSA signature over the message's SHA-256 digest (RFC 3279, section 2.2.3).
     package func signature(of message: [UInt8]) throws(CertificateError) -> [UInt8] {
         var count = Self.maximumSignatureBytes
         var signature = [UInt8](repeating: 0, count: count)
@@ -49,9 +49,9 @@ package final class KeyPair {
     }
 }
 
-/// A public key of P-256 that another host sent.
+/// A P-256 public key received from another host.
 package final class PublicKey {
-    /// Of one as a SubjectPublicKeyInfo: 91 bytes.
+    /// The maximum input size. A P-256 SubjectPublicKeyInfo is 91 bytes.
     private static let maximumBytes = 128
 
     let pointer: OpaquePointer
@@ -66,16 +66,16 @@ package final class PublicKey {
                 var start = buffer.baseAddress
                 return d2i_PUBKEY(nil, &start, buffer.count)
             }
-        guard let pointer else { throw CertificateError("it is no public key in DER") }
+        guard let pointer else { throw CertificateError("not a DER-encoded public key") }
         self.pointer = pointer
         guard EVP_PKEY_get_base_id(pointer) == EVP_PKEY_EC, EVP_PKEY_get_bits(pointer) == 256 else {
-            throw CertificateError("the public key is not of P-256")
+            throw CertificateError("the public key is not a P-256 key")
         }
     }
 
     deinit { EVP_PKEY_free(pointer) }
 
-    /// Whether its private key made the signature.
+    /// Returns whether `signature` is a valid signature of `message` for this key.
     package func verifies(_ signature: [UInt8], of message: [UInt8]) -> Bool {
         guard let context = EVP_MD_CTX_new() else { return false }
         defer {
@@ -87,7 +87,7 @@ package final class PublicKey {
     }
 }
 
-/// Why a key or a certificate cannot be used or made.
+/// An error parsing, creating or using a key or certificate.
 package struct CertificateError: Error, Sendable, Hashable, CustomStringConvertible {
     package let description: String
 

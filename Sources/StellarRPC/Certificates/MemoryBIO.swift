@@ -1,6 +1,6 @@
 internal import COpenSSL
 
-/// What OpenSSL reads from and writes to in place of a file.
+/// An in-memory OpenSSL I/O stream (BIO_s_mem(3)).
 final class MemoryBIO {
     let pointer: OpaquePointer
 
@@ -13,7 +13,7 @@ final class MemoryBIO {
 
     deinit { BIO_free(pointer) }
 
-    /// What `write` writes.
+    /// Calls `write` with a new BIO and returns its output as a string.
     static func text<Result>(_ write: (OpaquePointer) -> Result) -> String {
         String(decoding: bytes(write), as: UTF8.self)
     }

@@ -12,7 +12,7 @@ struct ClientCallState {
     let expectsSingleResponse: Bool
     let waitsForReady: Bool
     var deadline: NIODeadline?
-    /// It only waits for a connection, and sends nothing.
+    /// Whether the call only waits for a connection and sends nothing.
     var isConnectOnly = false
     /// nil while the call waits for a connection.
     var place: Place?
@@ -32,7 +32,7 @@ struct ClientCallState {
         self.waitsForReady = waitsForReady
     }
 
-    /// Keeps a message for a replay. With a place, `limit` bounds what is kept.
+    /// Retains a message for replay. Once the call has a stream, at most `limit` bytes are retained.
     mutating func retain(_ message: ByteBuffer, limit: Int) {
         guard isReplayable else { return }
         retained.append(message)
@@ -54,7 +54,7 @@ struct ClientCallState {
 
     /// Resets the call for another stream or connection.
     mutating func rewind(maxMessageSize: Int) {
-        // The count becomes that of the send buffer. Too high, it would suspend the sender for good.
+        // This count becomes the send buffer's count. If it were too high, the sender would be suspended forever.
         assert(retainedBytes == retained.reduce(0) { $0 + $1.readableBytes + MessageFramer.prefixLength })
         place = nil
         hasFinishedSending = false

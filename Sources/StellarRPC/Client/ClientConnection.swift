@@ -3,7 +3,7 @@ import NIOCore
 import NIOPosix
 import StellarPlatform
 
-/// The driver of one connection of a client, on its event loop: feeds its events to the client's machine.
+/// Forwards the events of one client connection to ``ClientMachine``. Confined to the event loop.
 final class ClientConnection: HTTP2Connection {
     let id: ClientMachine.ConnectionID
     private let core: ClientCore
@@ -55,7 +55,7 @@ final class ClientConnection: HTTP2Connection {
         handler.close(error)
     }
 
-    /// Gives up an attempt to connect. A channel that is still made is closed.
+    /// Abandons a connection attempt. If the channel opens later, it is closed.
     func abandon(_ error: (any Error)?) {
         closing(error)
         ended()
@@ -106,7 +106,7 @@ final class ClientConnection: HTTP2Connection {
         core.ended(self)
     }
 
-    /// The reason in words. NIO's connection error has one error per address; the first one is enough.
+    /// Returns a readable description of an error. NIO reports one error per address; only the first is used.
     private static func text(_ error: any Error) -> String {
         if let error = error as? NIOConnectionError {
             if let first = error.connectionErrors.first { return text(first.error) }

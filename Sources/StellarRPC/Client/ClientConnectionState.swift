@@ -3,9 +3,9 @@ import NIOCore
 /// The state of one connection in the client's machine.
 struct ClientConnectionState {
     var streams: [Int32: ClientMachine.CallID] = [:]
-    /// Streams that count against the peer's limit, also those whose call has ended and whose RST_STREAM is in flight.
+    /// The streams that count against the peer's limit, including finished calls whose RST_STREAM is in flight.
     var openStreams = 0
-    /// The limit of the peer's SETTINGS; 0 until they come.
+    /// The limit from the peer's SETTINGS frame, or 0 until it arrives.
     var maxConcurrentStreams = 0
     /// The number that `nghttp2_submit_request` assigns next (RFC 9113 section 5.1.1).
     var nextStream = 1
@@ -18,12 +18,12 @@ struct ClientConnectionState {
     var isDraining = false
     /// Whether its close was requested.
     var isClosing = false
-    /// The reason of its end, if known before the channel closes.
+    /// The reason the connection failed, if known before the channel closes.
     var failure: RPCError?
 
     var isReady: Bool { readySince != nil }
 
-    /// Whether all stream numbers are used: after 2^30 calls the client needs another connection.
+    /// Whether the stream IDs are exhausted, which happens after 2^30 calls.
     var isUsedUp: Bool { nextStream > Int(Int32.max) }
 
     var hasRoom: Bool { isReady && !isDraining && !isUsedUp && openStreams < maxConcurrentStreams }

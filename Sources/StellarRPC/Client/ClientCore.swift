@@ -2,7 +2,7 @@ import Logging
 import NIOCore
 import NIOPosix
 
-/// A command of a caller to a client's event loop.
+/// A command sent from a calling task to the client's event loop.
 enum ClientCommand: Sendable {
     case connect(RPCClientCall)
     case start(RPCClientCall)
@@ -14,7 +14,7 @@ enum ClientCommand: Sendable {
     case close(Eventually<Void>?)
 }
 
-/// The driver of a client, on its event loop: feeds the machine and runs its effects.
+/// Drives ``ClientMachine`` on the event loop by feeding it events and running its effects.
 final class ClientCore: LoopMailboxReceiver {
     let address: RPCAddress
     let configuration: RPCClientConfiguration
@@ -40,7 +40,7 @@ final class ClientCore: LoopMailboxReceiver {
         )
     }
 
-    // MARK: Commands of callers
+    // MARK: Caller commands
 
     func receive(_ commands: [ClientCommand]) {
         for command in commands {
@@ -67,7 +67,7 @@ final class ClientCore: LoopMailboxReceiver {
         }
     }
 
-    /// Keeps a call until its end, and watches its deadline.
+    /// Registers a call and starts its deadline timer.
     private func keep(_ call: RPCClientCall) {
         let id = call.id
         var timer: Scheduled<Void>?
@@ -90,7 +90,7 @@ final class ClientCore: LoopMailboxReceiver {
         )
     }
 
-    // MARK: Events of connections
+    // MARK: Connection events
 
     /// Feeds the machine, runs its effects and flushes.
     func feed(_ event: (inout ClientMachine) -> Void) {
@@ -209,7 +209,7 @@ final class ClientCore: LoopMailboxReceiver {
         feed { $0.ended(connection.id) }
     }
 
-    /// nil without TLS. A unix socket has none: the mode of its file decides who can connect.
+    /// Returns nil if TLS is not configured. Unix sockets never use TLS; their file mode controls access.
     private func makeTLSHandler() throws -> TLSHandler? {
         guard let tlsConfiguration = configuration.tls, case .tcp(let host, _) = address else { return nil }
         let source = try tls ?? configuration.tlsSource ?? TLSContextSource(client: tlsConfiguration, logger: logger)

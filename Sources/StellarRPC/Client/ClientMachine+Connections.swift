@@ -1,8 +1,8 @@
 package import NIOCore
 
-/// The events of connections, and their life.
+/// Connection events and lifecycle.
 extension ClientMachine {
-    /// Bytes came.
+    /// Records that bytes were received.
     package mutating func bytesReceived(_ id: ConnectionID, now: NIODeadline) {
         guard let index = connections.index(forKey: id) else { return }
         connections.values[index].keepalive?.bytesReceived(now: now)
@@ -40,9 +40,10 @@ extension ClientMachine {
             refused(stream, on: id, RPCError(.unavailable, "the server refuses new calls on the connection"), now: now)
         case .reset(let stream, let code):
             guard let call = connections.values[index].streams[stream] else { return }
-            // Newer versions of grpc-go (containerd 2) cancel the stream at its deadline, which can arrive before our timer fires.
+            // Newer versions of grpc-go (containerd 2) cancel the stream at its deadline, which can arrive before our
+            // timer fires.
             if code == .cancel, let deadline = calls[call]?.deadline, deadline <= now {
-                change(call) { $0.fail(RPCError(.deadlineExceeded, "the deadline passed"), reset: nil) }
+                change(call) { $0.fail(RPCError(.deadlineExceeded, "deadline exceeded"), reset: nil) }
             } else {
                 change(call) { $0.receive(reset: code) }
             }
@@ -67,7 +68,8 @@ extension ClientMachine {
     /// Whether calls and connections refer to each other. Debug builds check it after each event.
     private var hasConsistentTables: Bool {
         connections.allSatisfy { id, connection in
-            // A stream without its call would keep a drained connection open; one of another call would mix responses up.
+            // A stream without its call would keep a drained connection open; one of another call would mix responses
+            // up.
             connection.streams.allSatisfy { stream, call in
                 calls[call]?.place.map { $0.connection == id && $0.stream == stream } ?? false
             }
@@ -138,7 +140,7 @@ extension ClientMachine {
         closeIfDrained(id)
     }
 
-    /// The current connection takes no more calls: decides on the next one.
+    /// Decides whether to reconnect once the current connection stops accepting calls.
     private mutating func left(_ connection: ClientConnectionState, for reason: RPCError?, now: NIODeadline) {
         let lived = connection.readySince.map { now - $0 } ?? .zero
         let wasUseful = connection.hasServed || lived >= TimeAmount(configuration.backoff.maximum)
@@ -161,7 +163,7 @@ extension ClientMachine {
         effects.append(.closeAfterWriting(id))
     }
 
-    /// The time of `wakeConnection` has come.
+    /// Handles the timer requested by `wakeConnection`.
     package mutating func tick(_ id: ConnectionID, now: NIODeadline) {
         guard let index = connections.index(forKey: id) else { return }
         guard connections.values[index].isReady else {
@@ -223,7 +225,7 @@ extension ClientMachine {
         finishClosing()
     }
 
-    /// The time of `wake` has passed.
+    /// Handles the timer requested by `wake`.
     package mutating func woke(now: NIODeadline) {
         follow(connectivity.woke(hasQueued: !queue.isEmpty), now: now)
     }

@@ -1,15 +1,14 @@
 import DequeModule
 package import NIOCore
 
-/// The rules of a client: which calls wait, where each runs, which are retried, when to connect, to leave a connection and to
-/// close. Pure.
+/// The client's state machine, which queues, routes and retries calls and manages connections. It performs no I/O.
 ///
-/// Events go in with the time; after each, the driver takes the effects until there are no more.
+/// The driver passes in each event with the current time, then drains the effects.
 package struct ClientMachine {
     package typealias CallID = UInt64
     package typealias ConnectionID = Int
 
-    /// What the driver does, in order.
+    /// An action for the driver to perform, in order.
     package enum Effect: Hashable {
         // Connections.
         case connect(ConnectionID)
@@ -35,9 +34,9 @@ package struct ClientMachine {
 
         // Results for the caller.
         case initialMetadata(CallID, RPCMetadata)
-        /// Messages, and the stream's credit that they return.
+        /// Deliver messages. `credit` is their flow-control cost in bytes.
         case deliver(CallID, [ByteBuffer], ConnectionID, Int32, credit: Int)
-        /// The call is sent again from its start; this many bytes of it wait.
+        /// The call is being replayed from the start, with this many bytes buffered.
         case rewind(CallID, buffered: Int)
         case end(CallID, RPCError?, trailers: RPCMetadata)
     }
@@ -64,11 +63,11 @@ package struct ClientMachine {
 
     package mutating func nextEffect() -> Effect? { effects.next() }
 
-    // MARK: Commands of callers
+    // MARK: Caller commands
 
     /// Starts a call.
     ///
-    /// - Parameter request: the one request of a unary call; nil where requests follow.
+    /// - Parameter request: The request of a unary call, or nil if requests are streamed.
     package mutating func start(
         _ id: CallID,
         request: ByteBuffer?,
@@ -90,7 +89,7 @@ package struct ClientMachine {
         enqueue(id, call, now: now)
     }
 
-    /// Starts a call that ends well as soon as a connection could take it.
+    /// Starts a placeholder call that succeeds as soon as a connection is ready.
     package mutating func connect(_ id: CallID, waitsForReady: Bool, now: NIODeadline) {
         var call = ClientCallState(maxMessageSize: 0, expectsSingleResponse: false, waitsForReady: waitsForReady)
         call.isConnectOnly = true
@@ -119,7 +118,7 @@ package struct ClientMachine {
         effects.append(.finish(place.connection, place.stream))
     }
 
-    /// The caller has read responses worth this many bytes of credit.
+    /// Returns `count` bytes of flow-control credit after the caller has read responses.
     package mutating func read(_ id: CallID, _ count: Int) {
         // Negative credit would shrink the stream's window for good.
         assert(count > 0, "credit is a number of bytes read")
@@ -132,7 +131,7 @@ package struct ClientMachine {
     }
 
     package mutating func deadlinePassed(_ id: CallID) {
-        fail(id, RPCError(.deadlineExceeded, "the deadline passed"))
+        fail(id, RPCError(.deadlineExceeded, "deadline exceeded"))
     }
 
     /// Refuses new calls, and closes the client after the open ones.

@@ -1,6 +1,7 @@
-/// The connectivity of a client: connected or not, and when to connect. Pure.
+/// Tracks a client's connectivity state and decides when to reconnect. It performs no I/O.
 ///
-/// The states are those of gRPC's "Connectivity Semantics": idle, connecting, ready, transient failure (`waiting` here).
+/// The states are those of gRPC's "Connectivity Semantics": idle, connecting, ready, transient failure (`waiting`
+/// here).
 package struct ConnectivityMachine {
     package enum State: Hashable {
         case idle, connecting, ready, waiting, closed
@@ -62,8 +63,8 @@ package struct ConnectivityMachine {
         return [.failQueued(error), backOff(error)]
     }
 
-    /// The connection ended or takes no more calls. The next attempt is immediate after a useful connection, and once after a
-    /// useless one; then it backs off.
+    /// Handles a connection that closed or stopped accepting calls. Reconnects immediately after a useful connection
+    /// and after the first useless one, then backs off.
     package mutating func lost(hasQueued: Bool, wasUseful: Bool, _ error: RPCError) -> [Effect] {
         guard state == .ready else { return [] }
         failures = wasUseful ? 0 : failures + 1

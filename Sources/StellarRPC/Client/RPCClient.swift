@@ -3,10 +3,13 @@ public import NIOCore
 public import NIOPosix
 import Synchronization
 
-/// A client of one peer. Its calls share one HTTP/2 connection. The first call connects; a lost connection is made again with
-/// back-off.
+/// A gRPC client for a single server.
+///
+/// Calls are multiplexed over one HTTP/2 connection (RFC 9113; gRPC's PROTOCOL-HTTP2). The client connects on the first
+/// call and reconnects with exponential backoff. A call is retried only if the server is known not to have processed
+/// it.
 public final class RPCClient: Sendable {
-    /// The peer.
+    /// The server's address.
     public let address: RPCAddress
 
     private let configuration: RPCClientConfiguration
@@ -34,9 +37,9 @@ public final class RPCClient: Sendable {
         mailbox.send(.close(nil))
     }
 
-    /// One request, one response.
+    /// Makes a unary call and returns the encoded response.
     ///
-    /// - Throws: `RPCError`, whose code is never `ok`.
+    /// - Throws: ``RPCError`` if the call fails. Its code is never `ok`.
     public func unary(
         _ method: RPCMethod,
         _ request: ByteBuffer,
@@ -46,10 +49,10 @@ public final class RPCClient: Sendable {
         mailbox.send(.startUnary(call, request))
         return try await withTaskCancellationHandler {
             do {
-                // The status follows the response; only it makes the call a success.
+                // The call has succeeded only once the status that follows the response is OK.
                 let response = try await call.inbox.next()
                 guard try await call.inbox.next() == nil, let response else {
-                    throw RPCError(.internalError, "\(method): the call ended with OK and without a response")
+                    throw RPCError(.internalError, "\(method): the call ended with status OK but no response")
                 }
                 return response
             } catch {
@@ -61,9 +64,9 @@ public final class RPCClient: Sendable {
         }
     }
 
-    /// Runs a call of any kind in `body`. Cancels the call if `body` returns or throws before the call has ended.
+    /// Starts a call of any kind and passes it to `body`. The call is cancelled if it is still open when `body` exits.
     ///
-    /// - Throws: the error of `body`.
+    /// - Throws: Any error thrown by `body`.
     public func withCall<R>(
         _ method: RPCMethod,
         options: RPCCallOptions = .init(),
@@ -80,9 +83,9 @@ public final class RPCClient: Sendable {
         }
     }
 
-    /// Returns when there is a connection, without a call of the peer.
+    /// Waits until a connection is ready, without making a call.
     ///
-    /// - Throws: `RPCError`, as a call with these options would before it is sent.
+    /// - Throws: The ``RPCError`` that a call with these options would throw before being sent.
     package func connect(options: RPCCallOptions = .init()) async throws {
         let call = try makeCall(RPCMethod("", ""), options, expectsSingleResponse: false)
         mailbox.send(.connect(call))
@@ -93,7 +96,7 @@ public final class RPCClient: Sendable {
         }
     }
 
-    /// Closes the connection after its open calls. New calls fail with `unavailable`.
+    /// Waits for open calls to finish, then closes the connection. New calls fail with `unavailable`.
     public func close() async {
         let closed = Eventually<Void>()
         mailbox.send(.close(closed))
@@ -108,7 +111,8 @@ public final class RPCClient: Sendable {
         if let key = options.metadata.unsendable {
             throw RPCError(
                 .invalidArgument,
-                "the metadata \(key) cannot be sent: a key has a-z 0-9 . _ - and is not reserved by gRPC; a text is printable ASCII"
+                "cannot send metadata \(key): keys may contain only a-z 0-9 . _ - and must not be reserved by gRPC; "
+                    + "text values must be printable ASCII"
             )
         }
         return RPCClientCall(

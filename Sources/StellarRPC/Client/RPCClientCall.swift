@@ -1,6 +1,6 @@
 public import NIOCore
 
-/// One open call, for its caller.
+/// The client side of a call in progress.
 public final class RPCClientCall: Sendable {
     let id: ClientMachine.CallID
     let method: RPCMethod
@@ -32,35 +32,35 @@ public final class RPCClientCall: Sendable {
         inbox = MessageInbox { mailbox.send(.credit(id, $0)) }
     }
 
-    /// Sends a message. Suspends while the call's buffer is over its limit: the server reads slower than the caller writes.
+    /// Sends a request message, suspending while the call's send buffer is full.
     ///
-    /// - Throws: `RPCError` if the call has ended.
+    /// - Throws: ``RPCError`` if the call has ended.
     public func send(_ message: ByteBuffer) async throws {
         try await gate.enter(message.readableBytes + MessageFramer.prefixLength)
         mailbox.send(.message(id, message))
     }
 
-    /// Ends the requests. Idempotent.
+    /// Closes the request stream. Further calls have no effect.
     public func finishSending() {
         mailbox.send(.finish(id))
     }
 
-    /// The responses, in order, to be read once. Iterating throws the status as `RPCError` unless it is OK.
+    /// The response messages, which can be iterated once. Iteration throws ``RPCError`` if the status is not OK.
     public var responses: RPCMessages { RPCMessages(inbox: inbox) }
 
-    /// The metadata of the response's headers; suspends until they come.
+    /// Waits for the response headers and returns their metadata.
     ///
-    /// - Throws: `RPCError` if the call failed before.
+    /// - Throws: ``RPCError`` if the call failed before the headers arrived.
     public func initialMetadata() async throws -> RPCMetadata {
         try await initial.get()
     }
 
-    /// The metadata of the trailers; suspends until the call has ended. The `RPCError` of a failed call has it too.
+    /// Waits for the call to end and returns its trailing metadata. For a failed call, see also ``RPCError/metadata``.
     public func trailingMetadata() async -> RPCMetadata {
         (try? await trailing.get()) ?? [:]
     }
 
-    /// Ends the call with `cancelled`. No effect on one that has ended.
+    /// Cancels the call with the status `cancelled`. Does nothing if the call has already ended.
     public func cancel() {
         mailbox.send(.cancel(id))
     }

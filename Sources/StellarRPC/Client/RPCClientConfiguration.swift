@@ -1,51 +1,58 @@
-/// How a client connects, and its limits.
+/// Connection settings and limits for an ``RPCClient``.
 public struct RPCClientConfiguration: Sendable {
-    /// nil speaks plain HTTP/2 with prior knowledge (RFC 9113 section 3.3). A unix socket is always plain: the mode of its file
-    /// decides who can connect.
+    /// The TLS settings, or nil for plaintext HTTP/2 with prior knowledge (RFC 9113 section 3.3). Unix sockets never
+    /// use TLS; their file mode controls access.
     public var tls: RPCTLSConfiguration.Client?
 
-    /// The files of ``tls``, where clients share them: to read them takes milliseconds. Only `serverURI` may differ.
+    /// A preloaded context for ``tls``, shared between clients because loading the files takes milliseconds. The
+    /// clients' settings may differ only in `serverURI`.
     package var tlsSource: TLSContextSource?
 
-    /// Sent as `user-agent`.
+    /// The value of the `user-agent` header.
     public var userAgent = "stellar-rpc/1"
 
-    /// The bytes of one response message. A larger one fails its call with `resourceExhausted` before it is buffered. The
-    /// default is four times gRPC's customary 4 MiB, which containerd's responses (image manifests, snapshot lists) reach.
+    /// The maximum size of a response message, in bytes.
+    ///
+    /// A larger message fails the call with `resourceExhausted` before it is buffered. The default is four times gRPC's
+    /// usual 4 MiB, which containerd's image manifests and snapshot lists can reach.
     public var maxMessageSize = 16 << 20
 
-    /// The time of one attempt to connect, TLS included. 20 s is also gRPC's value (connection back-off document).
+    /// The timeout for one connection attempt, including TLS. The default follows gRPC's "Connection Backoff Protocol".
     public var connectTimeout: Duration = .seconds(20)
 
-    /// The waits between attempts to connect.
+    /// The delays between connection attempts.
     public var backoff = RPCBackoff()
 
-    /// Pings that detect a lost peer; nil sends none (a unix socket needs none).
+    /// Keepalive settings for detecting a dead server, or nil to send no pings. Unix sockets do not need them.
     public var keepalive: RPCKeepalive?
 
-    /// The receive window of each stream (RFC 9113 section 6.9): bytes that a sender may be ahead of the reader. 1 MiB keeps
-    /// a 10 Gbit/s link of 0.8 ms busy.
+    /// The flow-control receive window of each stream, in bytes (RFC 9113 section 6.9). The default saturates a 10
+    /// Gbit/s link with a round-trip time of 0.8 ms.
     public var streamWindow = 1 << 20
 
-    /// The unsent bytes of one call beyond which `send` suspends: two socket buffers.
+    /// The number of unsent bytes per call at which `send` suspends. The default is about two socket buffers.
     public var sendBufferLimit = 256 << 10
 
-    /// Bytes of sent messages kept per call, to replay it where the peer refuses it unprocessed.
+    /// The maximum bytes of sent messages retained per call, so that it can be retried if the server did not process
+    /// it.
     public var replayBufferLimit = 256 << 10
 
-    /// Attempts of a call that the peer refused unprocessed, the first included; gRPC's service configuration caps at 5 too.
+    /// The maximum number of attempts, including the first, for a call that the server refuses without processing it.
+    /// gRPC's retry policy also allows at most 5.
     public var maxAttempts = 5
 
     public init() {}
 
-    /// A configuration with this TLS, or none, and defaults for the rest.
+    /// Creates a default configuration with the given TLS settings.
     public init(tls: RPCTLSConfiguration.Client?) {
         self.tls = tls
     }
 }
 
-/// Exponential back-off with jitter: the n-th wait is `initial × multiplier^(n-1)`, at most `maximum`, times a factor drawn
-/// from `1 ± jitter`. See gRPC's "Connection Backoff Protocol". The first wait is shorter here because peers are near.
+/// Exponential backoff with jitter, following gRPC's "Connection Backoff Protocol".
+///
+/// The n-th delay is `initial × multiplier^(n-1)`, capped at `maximum` and multiplied by a random factor in `1 ±
+/// jitter`. The defaults are shorter than gRPC's because peers are usually nearby.
 public struct RPCBackoff: Sendable, Hashable {
     public var initial: Duration = .milliseconds(100)
     public var maximum: Duration = .seconds(5)
@@ -55,11 +62,11 @@ public struct RPCBackoff: Sendable, Hashable {
     public init() {}
 }
 
-/// Keepalive by HTTP/2 PING (RFC 9113 section 6.7).
+/// Settings for HTTP/2 keepalive pings (RFC 9113 section 6.7).
 public struct RPCKeepalive: Sendable, Hashable {
-    /// Silence from the peer after which a ping goes out.
+    /// The time without data from the peer after which a ping is sent.
     public var interval: Duration
-    /// The wait for the response, after which the connection is closed.
+    /// The time to wait for a response before closing the connection.
     public var timeout: Duration
     /// Whether to ping while no call is open. Many servers count that as abuse.
     public var withoutCalls: Bool

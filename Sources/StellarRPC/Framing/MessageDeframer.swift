@@ -1,33 +1,34 @@
 package import NIOCore
 
-/// Assembles gRPC's length-prefixed messages from DATA frames, cut anywhere.
+/// Reassembles gRPC length-prefixed messages from DATA frames, which may split them at any byte.
 ///
-/// It checks the length before it keeps a byte of the message. Memory grows with the received bytes, not with the length.
+/// The declared length is validated before any payload is buffered. Memory use grows with the bytes received, not with
+/// the declared length.
 package struct MessageDeframer {
     package var maxMessageSize: Int
     private var prefix: [UInt8] = []
-    /// The missing bytes of the current message; nil while its prefix is incomplete.
+    /// The number of bytes still needed for the current message, or nil while its prefix is incomplete.
     private var missing: Int?
     private var partial = ByteBuffer()
     private var failure: RPCError?
 
-    /// The first reservation for a message; it doubles from there.
+    /// The initial buffer capacity for a message, in bytes. It doubles as needed.
     private static let firstReservation = 64 << 10
 
     package init(maxMessageSize: Int) {
         self.maxMessageSize = maxMessageSize
     }
 
-    /// Bytes held of an incomplete message.
+    /// The number of bytes buffered for an incomplete message.
     package var bufferedBytes: Int { prefix.count + partial.readableBytes }
 
-    /// Whether no message is incomplete.
+    /// Whether the input so far ends on a message boundary.
     package var isAtBoundary: Bool { prefix.isEmpty && missing == nil }
 
     /// Takes bytes and passes each completed message to `emit`.
     ///
-    /// - Throws: `resourceExhausted` for a message over the limit, `internalError` for an invalid flag. Later calls throw the
-    ///   same error.
+    /// - Throws: `resourceExhausted` for a message over the limit, `internalError` for an invalid flag. Later calls
+    ///   throw the same error.
     package mutating func append(_ bytes: ByteBuffer, emit: (ByteBuffer) -> Void) throws(RPCError) {
         if let failure { throw failure }
         var bytes = bytes
@@ -85,7 +86,7 @@ package struct MessageDeframer {
         guard flag == 0 else {
             throw fail(
                 flag == 1
-                    ? RPCError(.internalError, "a compressed message came without grpc-encoding")
+                    ? RPCError(.internalError, "a compressed message arrived without grpc-encoding")
                     : RPCError(.internalError, "the compressed flag of a message is \(flag); it must be 0 or 1")
             )
         }

@@ -3,15 +3,15 @@ package import NIOCore
 
 /// A queue of gRPC's length-prefixed messages that become DATA frames.
 ///
-/// Each is a compressed flag (always 0 here), the length in 4 bytes big-endian, and the bytes ("Length-Prefixed-Message" in
-/// gRPC's PROTOCOL-HTTP2).
+/// Each is a compressed flag (always 0 here), the length in 4 bytes big-endian, and the bytes
+/// ("Length-Prefixed-Message" in gRPC's PROTOCOL-HTTP2).
 package struct MessageFramer {
     package static let prefixLength = 5
 
     private var queue = Deque<ByteBuffer>()
     /// Bytes of the first message's prefix that were read.
     private var prefixRead = 0
-    /// Prefixes included.
+    /// The number of queued bytes, including length prefixes.
     package private(set) var pendingBytes = 0
 
     package init() {}

@@ -1,15 +1,15 @@
 package import NIOCore
 
-/// Counts the frames of a client that cause work without use, against their limits. Pure.
+/// Rate-limits the frames that a client can use to waste server resources. It performs no I/O.
 package struct ConnectionGuard {
     private var resets: RateWindow
     private var streamErrors: RateWindow
     private var pings: RateWindow
-    /// Control frames that requests and their data have paid for. gRPC's C core sends PING and WINDOW_UPDATE with each burst of
-    /// calls to measure the link: thousands in a window, from an honest client.
+    /// An allowance of extra control frames, earned by sending requests and data. gRPC's C core legitimately sends
+    /// thousands of PING and WINDOW_UPDATE frames per window to estimate bandwidth.
     private var paid = 0
 
-    /// The control frames that one frame of a request pays for, and the most that are credited.
+    /// The allowance earned per request frame, and the maximum allowance.
     private static let paidPerFrame = 4
     private static let maxPaid = 512
 
@@ -25,7 +25,7 @@ package struct ConnectionGuard {
         idleFrames = window(limits.maxIdleFrames)
     }
 
-    /// - Returns: the exceeded limit, as debug text of GOAWAY ENHANCE_YOUR_CALM; nil within the limits.
+    /// - Returns: The debug text for a GOAWAY with ENHANCE_YOUR_CALM if a limit was exceeded, or nil otherwise.
     package mutating func record(_ event: HTTP2Event, now: NIODeadline) -> String? {
         switch event {
         case .reset: return resets.record(now: now) ? nil : "too many resets"

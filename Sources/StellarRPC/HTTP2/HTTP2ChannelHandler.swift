@@ -1,13 +1,13 @@
 import NIOCore
 
-/// The owner of one HTTP/2 connection, on its event loop.
+/// The delegate of an ``HTTP2ChannelHandler``. All methods are called on the event loop.
 protocol HTTP2Connection: AnyObject {
     /// The channel is being set up. It can only be closed.
     func attached(_ handler: HTTP2ChannelHandler)
     /// The channel is active, and TLS on it is established.
     func activated()
     func handle(_ event: HTTP2Event)
-    /// Bytes came; their events follow.
+    /// Bytes were received. Their events follow.
     func bytesReceived()
     /// The channel became writable again.
     func wrote()
@@ -15,7 +15,7 @@ protocol HTTP2Connection: AnyObject {
     func batchEnded(isWritable: Bool)
     /// TLS is established. Comes before `activated`.
     func peerAuthenticated(_ certificate: RPCPeerCertificate?)
-    /// No more input comes, and only the session's pending output is sent. nil for an orderly end.
+    /// The connection is closing: input has stopped and only pending output is sent. `error` is nil for a clean close.
     func closing(_ error: (any Error)?)
     /// The channel has closed. The last call, after `closing`.
     func ended()
@@ -29,22 +29,21 @@ final class HTTP2ChannelHandler: ChannelInboundHandler {
     /// Bytes written between two checks of the channel's writability: one or two socket buffers.
     static let writeChunk = 128 << 10
 
-    /// The time for the last bytes, GOAWAY among them, before the channel closes without them: more than a slow link needs for
-    /// a socket buffer, and short enough for a peer that never reads.
+    /// The time allowed for flushing the final output, including GOAWAY, before the channel is closed anyway.
     static let closeTimeout = TimeAmount.seconds(5)
 
-    /// The time that a server then waits for the peer to close. A socket that closes with unread input sends a reset, which
-    /// discards a GOAWAY that the peer has not read yet. So the server reads on and discards the input.
+    /// The time that a server then waits for the peer to close, while discarding its input. Closing a socket with
+    /// unread input sends a TCP reset, which could discard the GOAWAY before the peer reads it.
     static let lingerTimeout = TimeAmount.seconds(1)
 
-    /// The input discarded so, at most: the largest socket buffers of Linux together (tcp_wmem, tcp_rmem: 4 + 6 MiB).
+    /// The maximum input discarded while lingering: Linux's largest socket buffers combined (tcp_wmem and tcp_rmem).
     static let maxLingeringBytes = 10 << 20
 
     private enum Phase {
         case waiting, open
         /// The session's last bytes are being written.
         case closing
-        /// They are written; the rest of the input is discarded.
+        /// All output is written, and remaining input is discarded.
         case lingering
         case ended
     }
@@ -134,7 +133,8 @@ final class HTTP2ChannelHandler: ChannelInboundHandler {
         context.fireChannelWritabilityChanged()
     }
 
-    /// Writes the session's output as far as the channel accepts it. Within a batch of reads it waits for the batch's end.
+    /// Writes the session's output as far as the channel accepts it. Within a batch of reads it waits for the batch's
+    /// end.
     func flush() {
         guard phase == .open || phase == .closing, !isReading, !isFlushing else { return }
         isFlushing = true
@@ -148,7 +148,7 @@ final class HTTP2ChannelHandler: ChannelInboundHandler {
         if phase == .closing, isWritten { finishWriting() }
     }
 
-    /// Closes after the session's pending output, within a time limit.
+    /// Closes the channel once pending output is written or the close timeout expires.
     func closeAfterWriting(_ error: (any Error)? = nil) {
         // Before the channel is active there is no peer to send it to.
         guard phase != .waiting else { return close(error) }
@@ -173,7 +173,7 @@ final class HTTP2ChannelHandler: ChannelInboundHandler {
         closeTimer = context.eventLoop.scheduleTask(in: limit) { bound.value.close(promise: nil) }
     }
 
-    /// The channel has all output of the session: waits until it is written.
+    /// Waits for the channel to flush the session's final output.
     private func finishWriting() {
         guard let context else { return }
         phase = .lingering

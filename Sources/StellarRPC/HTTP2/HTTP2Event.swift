@@ -1,6 +1,6 @@
 package import NIOCore
 
-/// An event of a session, in the order of the wire.
+/// An event reported by an ``HTTP2Session``, in wire order.
 package enum HTTP2Event: Sendable, Hashable {
     /// A complete header block: request, response, interim response or trailers.
     case headers(stream: Int32, fields: [HTTP2Header], endStream: Bool)
@@ -12,20 +12,20 @@ package enum HTTP2Event: Sendable, Hashable {
     case endStream(Int32)
     /// This side has sent END_STREAM.
     case finishedSending(Int32)
-    /// RST_STREAM came.
+    /// The peer sent RST_STREAM.
     case reset(Int32, HTTP2ErrorCode)
-    /// The stream is closed, for any reason. No more events of it come.
+    /// The stream is closed, for any reason. This is its last event.
     case closed(Int32, HTTP2ErrorCode)
-    /// A request of this side was not sent: the peer has not processed it.
+    /// A request was never sent, so the peer cannot have processed it.
     case notSent(Int32)
-    /// SETTINGS came; the session has applied and acknowledged them. This side may open so many streams.
+    /// The peer's SETTINGS frame was applied and acknowledged. The value is the number of streams this side may open.
     case settings(maxConcurrentStreams: Int)
     case goAway(lastStream: Int32, HTTP2ErrorCode, debug: String)
     case ping
-    /// The acknowledgement of a PING of this side.
+    /// The peer acknowledged a PING.
     case pong(UInt64)
     /// A frame that carries nothing: DATA without bytes or end, PRIORITY, WINDOW_UPDATE, unknown types.
     case idleFrame
-    /// The peer broke the protocol on one stream; the session resets that stream.
+    /// The peer violated the protocol on one stream, which the session resets.
     case streamError(Int32)
 }

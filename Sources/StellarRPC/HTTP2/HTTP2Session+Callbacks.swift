@@ -1,7 +1,7 @@
 import CNghttp2
 import NIOCore
 
-/// The callbacks of nghttp2. They run inside `mem_recv` and `mem_send`, and only record.
+/// The nghttp2 callbacks. They run inside `mem_recv` and `mem_send` and only record events.
 extension HTTP2Session {
     static func install(_ callbacks: OpaquePointer?) {
         nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks) { _, frame, me in
@@ -72,8 +72,8 @@ extension HTTP2Session {
         fieldsOverflow = false
     }
 
-    /// The multiple of the limit up to which a header list is skipped. A list a little too long fails its call alone. One byte
-    /// of HPACK may stand for 4 KiB of table, so a longer list ends the connection.
+    /// A header list up to this multiple of the limit fails only its own call. A longer one closes the connection,
+    /// because a single HPACK byte can expand to 4 KiB.
     private static var skippedListFactor: Int { 8 }
 
     /// - Returns: false to end the connection.

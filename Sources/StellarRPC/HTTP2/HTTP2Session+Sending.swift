@@ -1,7 +1,7 @@
 import CNghttp2
 package import NIOCore
 
-/// The output of a session. The next `produceOutput` writes it.
+/// Methods that queue frames for the next call to `produceOutput`.
 extension HTTP2Session {
     /// Opens a stream (client).
     ///
@@ -114,7 +114,7 @@ extension HTTP2Session {
         )
     }
 
-    /// Lays a header list out for C: one run of bytes and pointers into it. nghttp2 copies it before it returns.
+    /// Passes a header list to `body` in nghttp2's C layout. nghttp2 copies the data before it returns.
     func withNameValues<R>(_ headers: [HTTP2Header], _ body: (UnsafeBufferPointer<nghttp2_nv>) -> R) -> R {
         nameValueBytes.removeAll(keepingCapacity: true)
         nameValues.removeAll(keepingCapacity: true)

@@ -1,23 +1,23 @@
 import CNghttp2
 package import NIOCore
 
-/// One HTTP/2 connection (RFC 9113, HPACK RFC 7541) without a socket: bytes in, events out; requests in, bytes out.
+/// An HTTP/2 connection (RFC 9113, with HPACK from RFC 7541) that is independent of any socket.
 ///
-/// A wrapper of libnghttp2's `mem_recv` and `mem_send`. Its callbacks only record, so nothing re-enters it: after each
-/// `receive` and `produceOutput` the owner takes the events. Bound to one thread at a time.
+/// This class wraps libnghttp2's `mem_recv` and `mem_send`. Callbacks only record events, so the library is never
+/// re-entered. Call ``takeEvents()`` after each `receive` and `produceOutput`. The class is not thread-safe.
 package final class HTTP2Session {
     package enum Role: Sendable {
         case client, server
     }
 
     package struct Settings: Sendable {
-        /// Receive window per stream.
+        /// The receive window of each stream, in bytes.
         package var streamWindow = 65_535
-        /// Receive window of the whole connection.
+        /// The receive window of the connection, in bytes.
         package var connectionWindow = 65_535
         /// Streams that the peer may have open; 0 for clients, as push is off.
         package var maxConcurrentStreams = 0
-        /// See RFC 9113 section 6.5.2.
+        /// The maximum size of a decoded header list, in bytes (RFC 9113 section 6.5.2).
         package var maxHeaderListSize = 16 << 10
         package var maxContinuations = 8
 
@@ -96,10 +96,10 @@ package final class HTTP2Session {
         )
     }
 
-    /// Takes bytes of the peer, cut anywhere, and records their events.
+    /// Processes bytes from the peer, which need not end on a frame boundary, and records their events.
     ///
-    /// - Throws: on an error that ends the connection. After a lesser violation the session sends GOAWAY and `wantsClose` is
-    ///   true.
+    /// - Throws: ``HTTP2Error`` on a fatal error. After other connection errors, the session sends GOAWAY and
+    ///   `wantsClose` becomes `true`.
     package func receive(_ bytes: ByteBuffer) throws(HTTP2Error) {
         input = bytes
         defer {
@@ -121,9 +121,9 @@ package final class HTTP2Session {
         return taken
     }
 
-    /// Appends output for the peer until none is left or `limit` is passed.
+    /// Appends pending output to `buffer` until none is left or the buffer holds at least `limit` bytes.
     ///
-    /// - Returns: whether more is left.
+    /// - Returns: Whether more output may be pending.
     package func produceOutput(into buffer: inout ByteBuffer, limit: Int) throws(HTTP2Error) -> Bool {
         while buffer.readableBytes < limit {
             var pointer: UnsafePointer<UInt8>?
@@ -156,7 +156,8 @@ package final class HTTP2Session {
         HTTP2Error(code: Self.errorCode(code), description: "HTTP/2: " + String(cString: nghttp2_strerror(code)))
     }
 
-    /// The code of GOAWAY for an error of nghttp2. A callback of the session fails only for a peer that exceeds a limit.
+    /// The code of GOAWAY for an error of nghttp2. A callback of the session fails only for a peer that exceeds a
+    /// limit.
     private static func errorCode(_ code: Int32) -> HTTP2ErrorCode {
         switch code {
         case Int32(NGHTTP2_ERR_BAD_CLIENT_MAGIC.rawValue), Int32(NGHTTP2_ERR_PROTO.rawValue): .protocolError

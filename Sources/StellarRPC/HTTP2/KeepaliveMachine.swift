@@ -1,6 +1,6 @@
 package import NIOCore
 
-/// When to ping a silent peer, and when to close the connection. Pure.
+/// Decides when to ping a silent peer and when to close the connection. It performs no I/O.
 package struct KeepaliveMachine {
     package enum Effect: Hashable {
         case sendPing
@@ -23,7 +23,7 @@ package struct KeepaliveMachine {
         lastReceived = now
     }
 
-    /// Bytes came: the peer is alive.
+    /// Records that bytes were received, which proves that the peer is alive.
     package mutating func bytesReceived(now: NIODeadline) {
         lastReceived = now
         pingSent = nil

@@ -1,4 +1,4 @@
-/// The unsent messages and the end of one stream.
+/// The unsent messages of one stream, and how the stream ends.
 final class OutboundBody {
     enum End {
         /// More may come.
@@ -11,7 +11,7 @@ final class OutboundBody {
 
     var framer = MessageFramer()
     var end = End.open
-    /// Whether nghttp2 deferred the body for want of bytes; new bytes must resume it.
+    /// Whether nghttp2 deferred the stream because no data was queued. New data must resume it.
     var isDeferred = false
     /// Counts the bytes that leave the queue.
     let gate: SendGate?

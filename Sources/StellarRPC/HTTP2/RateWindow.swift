@@ -1,6 +1,6 @@
 package import NIOCore
 
-/// Counts events in a fixed span that starts with the first one.
+/// A fixed-window rate limiter. The window starts at the first event.
 package struct RateWindow: Sendable {
     private let limit: Int
     private let span: TimeAmount

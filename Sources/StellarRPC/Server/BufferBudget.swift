@@ -1,10 +1,9 @@
-/// The buffered bytes of a server by holder (connection), and which holder to drop when the total is over the limit. Pure.
+/// Tracks buffered bytes per holder (connection) and picks one to drop if the total exceeds the limit.
 ///
-/// It drops the holder of the most bytes. Refusing the holder that wants more instead would let a client that hoards lock out
-/// clients that need little.
+/// The largest holder is dropped. Rejecting new allocations instead would let one greedy client lock out the others.
 package struct BufferBudget<Holder: Hashable & Comparable & Sendable>: Sendable {
-    /// The change of its bytes after which a holder reports again. A small call then costs no lock, and less than this per
-    /// connection is not counted.
+    /// The minimum change, in bytes, that a holder reports. Small calls therefore take no lock, and each connection may
+    /// be undercounted by up to this amount.
     package static var step: Int { 64 << 10 }
 
     private let limit: Int

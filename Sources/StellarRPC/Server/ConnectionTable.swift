@@ -1,24 +1,24 @@
-/// The connections of a server, by the host of their clients.
+/// Tracks a server's connections by client host, and picks one to evict when the connection limit is reached.
 ///
-/// When the server has as many as it takes, a new one gets the place of another: the oldest that has no call, of the host that has
-/// the most of those with such connections; else one with calls, of the host that has the most of all. It is never of a host that
-/// has fewer than the new one's. So no host locks out the others, and silent connections lock out nobody.
+/// The first choice is the oldest idle connection of the host with the most connections, among hosts that have an idle
+/// one. Otherwise the oldest connection of the largest host is evicted. A host never evicts a connection of a host that
+/// has fewer. As a result, neither a single host nor idle connections can lock out other clients.
 package struct ConnectionTable<ID: Hashable & Sendable>: Sendable {
     private struct Entry: Sendable {
         var id: ID
-        /// Whether it has a call now.
+        /// Returns whether the connection has an open call.
         var isBusy: @Sendable () -> Bool
     }
 
     package enum Admission: Hashable, Sendable {
         case free
         case inPlace(of: ID)
-        /// All others have calls, and no other host has more of them.
+        /// The table is full and no connection can be evicted.
         case refused
     }
 
     private let limit: Int
-    /// Of each host, the oldest first.
+    /// Each host's connections, oldest first.
     private var entries: [String: [Entry]] = [:]
     private var hosts: [ID: String] = [:]
 

@@ -5,9 +5,9 @@ enum HandlerTask {
     /// Consults the authorizer of the service, checks the request, then runs the handler.
     ///
     /// - Parameters:
-    ///   - request: the whole request, for a handler that takes it.
-    ///   - held: counts what the request takes until the handler is done.
-    /// - Returns: the task, which the call's stream owns and cancels.
+    ///   - request: The complete request, if the handler takes it as an argument.
+    ///   - held: The counter that the request's memory is charged to until the handler finishes.
+    /// - Returns: The handler's task, which the call's stream owns and cancels.
     static func start(
         _ call: RPCServerCall,
         _ method: MethodTable.Entry,
@@ -44,8 +44,8 @@ enum HandlerTask {
         _ held: SharedCount
     ) async throws -> ByteBuffer? {
         try await method.authorizer?.authorize(call.caller, calling: call.method)
-        // Commands have some hundred bytes and some tens of fields. They wait for nobody, and cost no count.
-        var cost = request.map { $0.readableBytes > 2 * RequestPace.small ? $0.readableBytes : 0 } ?? 0
+        // Small requests, such as typical commands, are neither throttled nor counted against the memory limit.
+        var cost = request.map { $0.readableBytes > 2 * RequestThrottle.small ? $0.readableBytes : 0 } ?? 0
         func count(_ more: Int) {
             held.add(more)
             if more > 0 { mailbox.send(.measure) }
@@ -56,7 +56,7 @@ enum HandlerTask {
             let fields = try await shared.pace(request.readableBytes, call.caller) {
                 try check.check(request, of: method.method)
             }
-            let decoded = fields * RequestPace.fieldBytes
+            let decoded = fields * RequestThrottle.fieldBytes
             if decoded >= BufferBudget<Int>.step {
                 cost += decoded
                 count(decoded)

@@ -36,6 +36,6 @@ package struct MethodTable: Sendable {
 
     subscript(index: Int) -> Entry { entries[index] }
 
-    /// The bytes of an unknown path that the error repeats: enough for a name.
+    /// The maximum number of bytes of an unknown path that are echoed in the error.
     private static let maxEcho = 256
 }

@@ -4,7 +4,10 @@ public import NIOPosix
 import StellarPlatform
 import Synchronization
 
-/// Serves gRPC on any number of addresses.
+/// A gRPC server that listens on one or more TCP addresses or Unix sockets.
+///
+/// It implements gRPC over HTTP/2 (RFC 9113; gRPC's PROTOCOL-HTTP2). See ``RPCServerLimits`` for its protections
+/// against abusive clients.
 public final class RPCServer: Sendable {
     private struct State {
         var listeners: [any Channel] = []
@@ -18,7 +21,7 @@ public final class RPCServer: Sendable {
     private let state = Mutex(State())
     private let finished = Eventually<Void>()
 
-    /// Connections that wait in the kernel for `accept`: room for a burst of reconnecting clients.
+    /// The listen(2) backlog, sized for a burst of reconnecting clients.
     private static let backlog: CInt = 256
 
     public init(
@@ -31,12 +34,12 @@ public final class RPCServer: Sendable {
         self.eventLoopGroup = eventLoopGroup
     }
 
-    /// Listens on an address and serves it. Replaces a stale unix socket.
+    /// Starts listening on an address, replacing a stale Unix socket file if there is one.
     ///
-    /// - Parameter accepts: false leaves clients waiting in the kernel until ``accept()``. The address is then reserved while
-    ///   the services start.
-    /// - Returns: the bound address, with the port that the kernel chose for port 0.
-    /// - Throws: `RPCError` with `unavailable`, `alreadyExists` or `permissionDenied`, naming the address.
+    /// - Parameter accepts: If `false`, connections wait in the kernel's backlog until ``accept()`` is called. Use this
+    ///   to reserve the address while the services start.
+    /// - Returns: The bound address. For port 0, it contains the port that the kernel chose.
+    /// - Throws: ``RPCError`` with code `unavailable`, `alreadyExists` or `permissionDenied`.
     public func bind(_ address: RPCAddress, accepts: Bool = true) async throws -> RPCAddress {
         let tls = try contextSource(for: address)
         let bootstrap = ServerBootstrap(group: eventLoopGroup)
@@ -83,7 +86,7 @@ public final class RPCServer: Sendable {
         }
     }
 
-    /// Returns when the server has shut down. Cancelling the task shuts it down without grace.
+    /// Waits until the server has shut down. Cancelling the task shuts the server down without a grace period.
     public func run() async throws {
         do {
             try await finished.get()
@@ -92,17 +95,17 @@ public final class RPCServer: Sendable {
         }
     }
 
-    /// Reads the certificate files again. Without this call the server reads changed files when a client connects.
+    /// Reloads the certificate files immediately. Otherwise, changed files are reloaded when a client connects.
     ///
-    /// - Returns: false for a server without TLS.
-    /// - Throws: ``RPCTLSError`` naming the file; the certificates read before stay in use.
+    /// - Returns: `false` if the server does not use TLS.
+    /// - Throws: ``RPCTLSError`` if a file cannot be used. The previous certificates remain in use.
     public func reloadCertificates() throws(RPCTLSError) -> Bool {
         guard let tls = state.withLock({ $0.tls }) else { return false }
         try tls.reload()
         return true
     }
 
-    /// Closes the connections of some clients at once, with all calls on them.
+    /// Immediately closes every connection whose caller matches `isRefused`, ending its calls.
     public func closeConnections(where isRefused: @escaping @Sendable (Caller) -> Bool) {
         shared.close(where: isRefused)
     }
@@ -117,7 +120,7 @@ public final class RPCServer: Sendable {
             }
             return (state.listeners, state.socketPaths)
         }
-        // Before the listener closes: after that the path may belong to another server.
+        // Unlink first: once the listener closes, the path may belong to another server.
         for path in paths { unlink(path) }
         for listener in listeners { try? await listener.close().get() }
         let emptied = shared.drain()
@@ -128,7 +131,7 @@ public final class RPCServer: Sendable {
         finished.set(.success(()))
     }
 
-    /// Waits even in a cancelled task. The grace bounds the wait.
+    /// Waits even if the task is cancelled. The grace period bounds the wait.
     private static func wait(_ emptied: Eventually<Void>) async {
         await Task.detached { try? await emptied.get() }.value
     }
@@ -191,7 +194,7 @@ public final class RPCServer: Sendable {
         }
     }
 
-    /// What counts as one host: an IPv4 address, or the 64 bits of an IPv6 network, which one host can have alone (RFC 6177).
+    /// Returns the key for per-host limits: an IPv4 address or an IPv6 /64, which one host may own (RFC 6177).
     private static func host(of address: SocketAddress?) -> String {
         let text = address?.ipAddress ?? ""
         var bytes = [UInt8](repeating: 0, count: 16)

@@ -1,7 +1,7 @@
 public import NIOCore
 import Synchronization
 
-/// One open call, for its handler.
+/// The server side of a call in progress.
 public final class RPCServerCall: Sendable {
     public let method: RPCMethod
     /// The metadata of the request's headers.
@@ -17,9 +17,9 @@ public final class RPCServerCall: Sendable {
     }
 
     let stream: Int32
-    /// nil where the handler receives its one request as an argument.
+    /// Nil if the handler receives its single request as an argument.
     let inbox: MessageInbox?
-    /// nil where the handler returns its one response.
+    /// Nil if the handler returns a single response.
     let gate: SendGate?
     private let destination: Destination
     private let trailing = Mutex<RPCMetadata>([:])
@@ -56,33 +56,35 @@ public final class RPCServerCall: Sendable {
         destination = .local(receive)
     }
 
-    /// The requests, in order, to be read once. Throws `RPCError` with `cancelled` when the call is cancelled. Empty in a
-    /// handler that receives its request as an argument.
+    /// The request messages, which can be iterated once.
+    ///
+    /// Iteration throws ``RPCError`` with code `cancelled` if the call is cancelled. The sequence is empty if the
+    /// handler receives its request as an argument.
     public var requests: RPCMessages { RPCMessages(inbox: inbox) }
 
-    /// Sends a response. Suspends while the call's buffer is over its limit: the client reads slower than the handler writes.
+    /// Sends a response message, suspending while the call's send buffer is full.
     ///
-    /// - Throws: `RPCError` if the call has ended; `internalError` in a handler that returns its response.
+    /// - Throws: ``RPCError`` if the call has ended, or with code `internalError` if called from a unary handler.
     public func send(_ message: ByteBuffer) async throws {
         if case .local(let receive) = destination { return try await receive(message) }
         guard let gate, case .connection(let mailbox) = destination else {
-            throw RPCError(.internalError, "\(method): a unary handler returns its response instead of sending it")
+            throw RPCError(.internalError, "\(method): a unary handler must return its response, not send it")
         }
         try await gate.enter(message.readableBytes + MessageFramer.prefixLength)
         mailbox.send(.message(stream, message))
     }
 
-    /// Sends the headers now, with metadata. Without it they go with the first message. Only the first call has an effect.
+    /// Sends the response headers immediately instead of with the first message. Only the first call has an effect.
     public func sendInitialMetadata(_ metadata: RPCMetadata) {
         if case .connection(let mailbox) = destination { mailbox.send(.headers(stream, metadata)) }
     }
 
-    /// Sets the metadata that goes with the status.
+    /// Sets the metadata to send in the trailers.
     public func setTrailingMetadata(_ metadata: RPCMetadata) {
         trailing.withLock { $0 = metadata }
     }
 
-    /// What the call is about, for the server's log (``RPCAuthorizer``). Its handler sets it.
+    /// A description of the object that the call acts on. The handler sets it for an ``RPCAuthorizer`` to log.
     public var subject: String {
         get { subjectText.withLock { $0 } }
         set { subjectText.withLock { $0 = newValue } }

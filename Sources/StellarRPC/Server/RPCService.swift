@@ -2,7 +2,7 @@ public import NIOCore
 
 /// A gRPC service: a name and its methods.
 public struct RPCService: Sendable {
-    /// With its package, such as `stellar.services.version.v1.Version`.
+    /// The fully qualified service name, such as `stellar.services.version.v1.Version`.
     public let name: String
     public let methods: [RPCMethodHandler]
     /// Decides who may call the methods; nil allows every caller.
@@ -14,16 +14,17 @@ public struct RPCService: Sendable {
         self.authorizer = authorizer
     }
 
-    /// The same service with another authorizer.
+    /// Returns a copy of the service that uses the given authorizer.
     public func authorized(by authorizer: any RPCAuthorizer) -> RPCService {
         RPCService(name: name, methods: methods, authorizer: authorizer)
     }
 }
 
-/// One method of a service, with the code that serves it.
+/// A gRPC method and its implementation.
 ///
-/// An `RPCError` that the handler throws is the status of the call; any other error is `unknown` with its description. The
-/// handler's task is cancelled with the call, and when the deadline passes.
+/// If the handler throws an ``RPCError``, that error becomes the call's status. Any other error is reported as
+/// `unknown` with the error's description. The handler's task is cancelled if the call is cancelled or its deadline
+/// passes.
 public struct RPCMethodHandler: Sendable {
     package enum Body: Sendable {
         case unary(@Sendable (ByteBuffer, RPCServerCall) async throws -> ByteBuffer)
@@ -34,7 +35,7 @@ public struct RPCMethodHandler: Sendable {
     /// The bare name, such as `Create`.
     public let name: String
     package let body: Body
-    /// The bytes of one request message; nil: as the server's configuration has it.
+    /// The maximum size of a request message in bytes, or nil to use the server's limit.
     private(set) var maxRequestSize: Int?
 
     /// Whether the handler starts when its one request is complete.
@@ -55,14 +56,14 @@ public struct RPCMethodHandler: Sendable {
         self.body = body
     }
 
-    /// The same method with its own limit of the bytes of one request message.
+    /// Returns a copy of the handler with its own maximum request size, in bytes.
     public func accepting(requestsUpTo bytes: Int) -> RPCMethodHandler {
         var handler = self
         handler.maxRequestSize = bytes
         return handler
     }
 
-    /// One request, one response.
+    /// Creates a handler that takes one encoded request and returns one encoded response.
     public static func unary(
         bytes name: String,
         _ body: @escaping @Sendable (ByteBuffer, RPCServerCall) async throws -> ByteBuffer
@@ -70,7 +71,7 @@ public struct RPCMethodHandler: Sendable {
         RPCMethodHandler(name: name, body: .unary(body))
     }
 
-    /// One request; responses through `RPCServerCall.send`.
+    /// Creates a handler that takes one encoded request and sends responses with ``RPCServerCall/send(_:)``.
     public static func serverStreaming(
         bytes name: String,
         _ body: @escaping @Sendable (ByteBuffer, RPCServerCall) async throws -> Void
@@ -78,7 +79,7 @@ public struct RPCMethodHandler: Sendable {
         RPCMethodHandler(name: name, body: .serverStreaming(body))
     }
 
-    /// Requests from `RPCServerCall.requests`, responses through `RPCServerCall.send`, in any order.
+    /// Creates a bidirectional streaming handler, which uses ``RPCServerCall/requests`` and ``RPCServerCall/send(_:)``.
     public static func streaming(
         bytes name: String,
         _ body: @escaping @Sendable (RPCServerCall) async throws -> Void

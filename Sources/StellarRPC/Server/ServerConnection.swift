@@ -1,7 +1,7 @@
 import Logging
 import NIOCore
 
-/// A command of a handler or the server to a connection's event loop.
+/// A command sent from a handler or the server to a connection's event loop.
 enum ServerCommand: Sendable {
     case headers(Int32, RPCMetadata)
     case message(Int32, ByteBuffer)
@@ -10,17 +10,17 @@ enum ServerCommand: Sendable {
     case done(Int32, ByteBuffer?, RPCError?, trailers: RPCMetadata)
     case drain
     case abort
-    /// What handlers hold has changed by much.
+    /// The memory held by handlers has changed significantly.
     case measure
     /// The server's buffers are over the limit, and this connection holds the most.
     case shed
-    /// Another connection takes its place.
+    /// The connection is evicted to make room for a new one.
     case close
-    /// Closes the connection if its client is one of these.
+    /// Closes the connection if its caller matches the predicate.
     case closeIf(@Sendable (Caller) -> Bool)
 }
 
-/// The driver of one connection of a server, on its event loop: feeds the machine and runs its effects.
+/// Drives one ``ServerConnectionMachine`` on the event loop by feeding it events and running its effects.
 final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
     let mailbox: LoopMailbox<ServerCommand>
     private let eventLoop: any EventLoop
@@ -29,9 +29,9 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
     private var handler: HTTP2ChannelHandler?
     private var caller: Caller
     private var streams: [Int32: ServerStream] = [:]
-    /// Bytes of requests that handlers have not read, and what those take that handlers work with.
+    /// The bytes held by unread requests and by requests that handlers are processing.
     private let held = SharedCount()
-    /// The calls that it has now.
+    /// The number of open calls.
     let openCalls = SharedCount()
     private var timer: Scheduled<Void>?
     /// The time at which the current batch of input came.
@@ -57,7 +57,7 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
         return try HTTP2Session(role: .server, settings: settings)
     }
 
-    // MARK: Commands of handlers and the server
+    // MARK: Commands
 
     func receive(_ commands: [ServerCommand]) {
         for command in commands {
@@ -79,8 +79,8 @@ final class ServerConnection: HTTP2Connection, LoopMailboxReceiver {
         case .abort: machine.abort()
         case .close: handler?.close(HTTP2Error(description: "the server has too many connections"))
         case .closeIf(let isRefused):
-            if isRefused(caller) { handler?.close(HTTP2Error(description: "the client is not served any more")) }
-        // All commands end with it.
+            if isRefused(caller) { handler?.close(HTTP2Error(description: "the client is no longer allowed")) }
+        // Memory is measured after every batch of commands anyway.
         case .measure: break
         case .shed: machine.shed(unread: held.value, unsent: handler?.session.pendingBytes ?? 0)
         }

@@ -1,6 +1,6 @@
 package import NIOCore
 
-/// The state of one call in the machine of its connection.
+/// The state of one call in a ``ServerConnectionMachine``.
 struct ServerCallState {
     var machine: ServerStreamMachine
     var kind = Kind.unknown
@@ -29,7 +29,8 @@ struct ServerCallState {
         lastProgress = now
     }
 
-    /// The bytes that count as progress. Without this minimum a client that trickles bytes could hold a stream for days.
+    /// The bytes that count as progress. Without this minimum a client that trickles bytes could hold a stream for
+    /// days.
     private static let progressBytes = 4 << 10
 
     mutating func progress(bytes: Int, now: NIODeadline) {
@@ -47,7 +48,7 @@ struct ServerCallState {
     var isReadByHandler: Bool { kind == .streaming }
 }
 
-/// The events of handlers, and the life of a call.
+/// Handler events and the call lifecycle.
 extension ServerConnectionMachine {
     package mutating func sendHeaders(_ id: Int32, _ metadata: RPCMetadata) {
         change(id) { $0.sendHeaders(metadata) }
@@ -57,7 +58,7 @@ extension ServerConnectionMachine {
         change(id) { $0.send(message) }
     }
 
-    /// A handler has read requests worth this many bytes of credit.
+    /// Returns `count` bytes of flow-control credit after a handler has read requests.
     package mutating func read(_ id: Int32, _ count: Int) {
         // Negative credit would shrink the stream's window for good.
         assert(count > 0, "credit is a number of bytes read")
@@ -75,7 +76,7 @@ extension ServerConnectionMachine {
     }
 
     package mutating func deadlinePassed(_ id: Int32) {
-        change(id) { $0.fail(RPCError(.deadlineExceeded, "the deadline passed")) }
+        change(id) { $0.fail(RPCError(.deadlineExceeded, "deadline exceeded")) }
     }
 
     /// Feeds a call's machine, if there is such a call.
@@ -113,9 +114,9 @@ extension ServerConnectionMachine {
     private mutating func accept(_ head: RequestHead, _ id: Int32, _ index: Dictionary<Int32, ServerCallState>.Index) {
         do throws(RPCError) {
             let method = try methods.find(head.path)
-            // No handler starts for it: one that answers before a timer fires would win.
+            // Do not start the handler: it could respond before the deadline timer fires.
             if let timeout = head.timeout, timeout <= .zero {
-                throw RPCError(.deadlineExceeded, "the deadline passed")
+                throw RPCError(.deadlineExceeded, "deadline exceeded")
             }
             if let limit = methods[method].handler.maxRequestSize {
                 calls.values[index].machine.limitMessages(to: limit)

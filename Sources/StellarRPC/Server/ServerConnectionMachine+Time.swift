@@ -1,8 +1,8 @@
 package import NIOCore
 
-/// The time limits of a client.
+/// Connection and request timeouts.
 extension ServerConnectionMachine {
-    /// The time of `wake` has come.
+    /// Handles the timer requested by `wake`.
     package mutating func tick(now: NIODeadline) {
         wakeAt = .distantFuture
         guard !isClosing else { return }

@@ -1,10 +1,10 @@
 package import NIOCore
 
-/// The rules of one server connection: its open calls, its client's limits, its end. Pure.
+/// The state machine for one server connection, which tracks calls, enforces limits and handles shutdown.
 ///
-/// Events go in with the time; after each, the driver takes the effects until there are no more.
+/// It performs no I/O. The driver passes in each event with the current time, then drains the effects.
 package struct ServerConnectionMachine {
-    /// What the driver does, in order. An `Int32` is a stream's number.
+    /// An action for the driver to perform, in order. `Int32` values are stream IDs.
     package enum Effect: Hashable {
         // Frames for the session.
         /// Send headers, to be followed by messages.
@@ -22,11 +22,11 @@ package struct ServerConnectionMachine {
         case goAway(HTTP2ErrorCode, debug: String)
 
         // Calls.
-        /// A valid request: make the call of this method, with its deadline.
+        /// The request is valid: create the call and start its deadline.
         case accept(Int32, RequestHead, method: Int)
         /// Run the handler, with the whole request if it takes one.
         case start(Int32, ByteBuffer?)
-        /// Messages for a handler that reads them, and the stream's credit that they return.
+        /// Deliver messages to a streaming handler. `credit` is their flow-control cost in bytes.
         case deliver(Int32, [ByteBuffer], credit: Int)
         case endRequests(Int32)
         /// The call has ended; its handler may still run.
@@ -43,9 +43,9 @@ package struct ServerConnectionMachine {
         case report(Int)
     }
 
-    /// Where a connection stands between accept and close.
+    /// The connection's lifecycle state.
     enum State {
-        /// The channel, with TLS if it has that, is not open yet: nothing can come.
+        /// The channel is not active yet, or its TLS handshake is still in progress.
         case opening
         case serving(Client)
         /// GOAWAY was announced; the connection closes after its last call.
@@ -54,11 +54,11 @@ package struct ServerConnectionMachine {
         case closing
     }
 
-    /// What a client has done of the HTTP/2 handshake.
+    /// The client's progress through the HTTP/2 handshake.
     enum Client {
-        /// Its SETTINGS have not come.
+        /// The client's SETTINGS frame has not arrived.
         case handshaking
-        /// Its SETTINGS came. The keepalive is nil where none is configured.
+        /// The client's SETTINGS frame has arrived. The keepalive is nil if none is configured.
         case ready(Keepalive?)
     }
 
@@ -71,7 +71,8 @@ package struct ServerConnectionMachine {
     /// The payload of the PING whose acknowledgement proves that the client has received GOAWAY.
     package static let drainPing: UInt64 = 0x6472_6169_6E00_0001
 
-    /// Refuses new streams when the running handlers, also of ended calls, reach this many times the stream limit.
+    /// New streams are refused once running handlers, including those of ended calls, reach this multiple of the stream
+    /// limit.
     private static let lingeringFactor = 2
 
     let methods: MethodTable
@@ -135,7 +136,7 @@ package struct ServerConnectionMachine {
         rearm()
     }
 
-    /// Bytes came.
+    /// Records that bytes were received.
     package mutating func bytesReceived(now: NIODeadline) {
         keepalive?.machine.bytesReceived(now: now)
     }
@@ -153,7 +154,7 @@ package struct ServerConnectionMachine {
         rearm()
     }
 
-    /// The bytes that the driver holds for this connection: requests that handlers have yet to read or work with, unsent
+    /// Records the bytes that the driver holds for this connection: unread or in-progress requests, and unsent
     /// responses.
     package mutating func measured(unread: Int, unsent: Int) {
         // A negative count would hide the bytes of other calls from the limits.
@@ -264,7 +265,7 @@ package struct ServerConnectionMachine {
         change(id) { $0.fail(error) }
     }
 
-    // MARK: Ends
+    // MARK: Closing
 
     /// Announces GOAWAY. The connection closes after its last call.
     package mutating func drain() {
@@ -300,7 +301,7 @@ package struct ServerConnectionMachine {
         unreadBytes = unread
         unsentBytes = unsent
         guard heldBytes > reportedBytes - BufferBudget<Int>.step else {
-            // It holds less by now than it reported.
+            // Usage has dropped since the last report.
             reportedBytes = heldBytes
             return effects.append(.report(reportedBytes))
         }

@@ -1,13 +1,13 @@
 import Logging
 import Synchronization
 
-/// The state that all connections of a server share, and their list.
+/// A server's connection list and the state that its connections share.
 final class ServerShared: Sendable {
     private struct State {
         var connections: [ObjectIdentifier: LoopMailbox<ServerCommand>] = [:]
         var table: ConnectionTable<ObjectIdentifier>
         var budget: BufferBudget<ObjectIdentifier>
-        var pace = RequestPace()
+        var pace = RequestThrottle()
         var isDraining = false
         var emptied: [Eventually<Void>] = []
     }
@@ -15,7 +15,7 @@ final class ServerShared: Sendable {
     let methods: MethodTable
     let configuration: RPCServerConfiguration
     let logger: Logger
-    private let turns = HostTurns()
+    private let turns = PerHostSerializer()
     private let state: Mutex<State>
 
     init(methods: MethodTable, configuration: RPCServerConfiguration, logger: Logger) {
@@ -32,7 +32,7 @@ final class ServerShared: Sendable {
 
     /// Adds a connection; at the limit another one is closed for it (``ConnectionTable``).
     ///
-    /// - Parameter calls: the calls that it has open.
+    /// - Parameter calls: The connection's count of open calls.
     /// - Returns: false if the limit is reached or the server is shutting down.
     func add(_ connection: LoopMailbox<ServerCommand>, from host: String, calls: SharedCount) -> Bool {
         let id = ObjectIdentifier(connection)
@@ -75,14 +75,15 @@ final class ServerShared: Sendable {
         excessive?.send(.shed)
     }
 
-    /// Checks a request, and waits until it may be decoded (``RequestPace``). Large requests of one host are checked one after the
-    /// other. Root on this host waits for nobody.
+    /// Checks a request, then waits until ``RequestThrottle`` allows it to be decoded.
     ///
-    /// - Parameter check: returns the number of fields.
-    /// - Returns: what `check` returned.
+    /// Large requests from one host are checked serially. Callers on a Unix socket are never delayed.
+    ///
+    /// - Parameter check: Validates the request and returns its number of fields.
+    /// - Returns: The result of `check`.
     func pace(_ bytes: Int, _ caller: Caller, check: () throws -> Int) async throws -> Int {
         // A field has at least two bytes.
-        guard bytes > 2 * RequestPace.small, caller.transport == .tcp else { return try check() }
+        guard bytes > 2 * RequestThrottle.small, caller.transport == .tcp else { return try check() }
         let host = caller.address.lastIndex(of: ":").map { String(caller.address[..<$0]) } ?? caller.address
         let fields = try await turns.take(host, check)
         let delay = state.withLock { $0.pace.delay(of: fields, from: host, now: .now) }
@@ -95,7 +96,7 @@ final class ServerShared: Sendable {
 
     /// Drains all connections, and refuses new ones.
     ///
-    /// - Returns: set when the last connection has ended.
+    /// - Returns: A value that is set once the last connection has closed.
     func drain() -> Eventually<Void> {
         let emptied = Eventually<Void>()
         let connections = state.withLock { state in
@@ -108,7 +109,7 @@ final class ServerShared: Sendable {
         return emptied
     }
 
-    /// Closes the connections of some clients, with all calls on them.
+    /// Closes every connection whose caller matches `isRefused`, ending its calls.
     func close(where isRefused: @escaping @Sendable (Caller) -> Bool) {
         for connection in state.withLock({ Array($0.connections.values) }) { connection.send(.closeIf(isRefused)) }
     }

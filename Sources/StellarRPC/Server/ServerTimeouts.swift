@@ -1,6 +1,6 @@
 import NIOCore
 
-/// The deadlines of a client for handshake, header blocks, reading and idling. Pure.
+/// Tracks a connection's handshake, header, write and idle deadlines. It performs no I/O.
 struct ServerTimeouts {
     enum Effect: Hashable {
         /// Close with GOAWAY and the reason.
@@ -57,8 +57,8 @@ struct ServerTimeouts {
         if let headersBy, now >= headersBy { return .expel("a header block took too long") }
         if let writeBy, now >= writeBy { return .close("the client stopped reading") }
         if let idleBy, now >= idleBy {
-            // Once: a client that stays is closed after the same time again.
-            guard !sentGoAway else { return .expel("the client stayed without calls after GOAWAY") }
+            // Send GOAWAY only once. A client that stays idle for another period is disconnected.
+            guard !sentGoAway else { return .expel("the client stayed connected and idle after GOAWAY") }
             sentGoAway = true
             self.idleBy = now + TimeAmount(limits.idleTimeout)
             return .drain

@@ -1,6 +1,6 @@
 import StellarPlatform
 
-/// Makes the listening socket of a path, and sets its mode before a client can connect.
+/// Binds a Unix socket and sets its file mode before any client can connect.
 enum UnixListenerSocket {
     /// - Returns: a bound descriptor; the caller calls `listen`.
     /// - Throws: `RPCError` naming the path.
@@ -14,7 +14,7 @@ enum UnixListenerSocket {
         withUnsafeMutableBytes(of: &address.sun_path) { $0.copyBytes(from: bytes) }
         if try isStale(path, address) { unlink(path) }
         let socket = makeUnixSocket()
-        guard socket >= 0 else { throw error("cannot make a socket for \(path)") }
+        guard socket >= 0 else { throw error("cannot create a socket for \(path)") }
         let bound = withSocketAddress(address) { StellarPlatform.bind(socket, $0, $1) }
         guard bound == 0, chmod(path, mode) == 0 else {
             let failure = error("cannot listen on \(path)")
@@ -35,7 +35,7 @@ enum UnixListenerSocket {
             )
         }
         let probe = makeUnixSocket()
-        guard probe >= 0 else { throw error("cannot make a socket for \(path)") }
+        guard probe >= 0 else { throw error("cannot create a socket for \(path)") }
         defer { close(probe) }
         let connected = withSocketAddress(address) { connect(probe, $0, $1) }
         guard connected != 0 else {

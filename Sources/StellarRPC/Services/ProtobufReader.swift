@@ -2,8 +2,8 @@ package import NIOCore
 
 /// Reads the fields of one protobuf message in wire order (protobuf.dev/programming-guides/encoding).
 ///
-/// It reads the few messages of the standard gRPC services, so that this module needs no protobuf library. It checks every
-/// length against the remaining bytes, and never allocates by a length.
+/// It reads the few messages of the standard gRPC services, so that this module needs no protobuf library. It checks
+/// every length against the remaining bytes, and never allocates by a length.
 package struct ProtobufReader: Sendable {
     package enum Value: Sendable, Equatable {
         case varint(UInt64)
@@ -27,7 +27,7 @@ package struct ProtobufReader: Sendable {
         package var description: String
     }
 
-    /// Groups inside groups. Real messages have none; protobuf's own libraries stop at 100.
+    /// The maximum nesting depth of groups, which matches the protobuf libraries' limit.
     package static let maxGroupDepth = 100
 
     private var rest: ByteBuffer
@@ -42,7 +42,7 @@ package struct ProtobufReader: Sendable {
         case 3:
             try skipGroup(number)
             return Field(number: number, value: .group)
-        case 4: throw Malformed(description: "field \(number): the end of a group without its start")
+        case 4: throw Malformed(description: "field \(number): group end without a group start")
         default: return Field(number: number, value: try value(number, type))
         }
     }
@@ -50,7 +50,9 @@ package struct ProtobufReader: Sendable {
     private mutating func tag() throws(Malformed) -> (number: Int, type: UInt8) {
         let tag = try varint("a tag")
         // Field numbers are 1 to 2^29 - 1, so that a tag has 32 bits.
-        guard tag >> 3 >= 1, tag >> 3 < 1 << 29 else { throw Malformed(description: "field number \(tag >> 3)") }
+        guard tag >> 3 >= 1, tag >> 3 < 1 << 29 else {
+            throw Malformed(description: "invalid field number \(tag >> 3)")
+        }
         return (Int(tag >> 3), UInt8(tag & 7))
     }
 
@@ -79,7 +81,9 @@ package struct ProtobufReader: Sendable {
     private mutating func varint(_ what: String) throws(Malformed) -> UInt64 {
         var value: UInt64 = 0
         for shift in stride(from: UInt64(0), to: 70, by: 7) {
-            guard let byte = rest.readInteger(as: UInt8.self) else { throw Malformed(description: "\(what) is cut") }
+            guard let byte = rest.readInteger(as: UInt8.self) else {
+                throw Malformed(description: "\(what) is truncated")
+            }
             if shift == 63, byte > 1 { break }
             value |= UInt64(byte & 0x7f) << shift
             if byte & 0x80 == 0 { return value }
@@ -94,7 +98,7 @@ package struct ProtobufReader: Sendable {
             let (number, type) = try tag()
             switch type {
             case 3:
-                guard open.count < Self.maxGroupDepth else { throw Malformed(description: "groups nested too deep") }
+                guard open.count < Self.maxGroupDepth else { throw Malformed(description: "groups nested too deeply") }
                 open.append(number)
             case 4:
                 guard number == group else { throw Malformed(description: "group \(group) ends as \(number)") }
@@ -104,7 +108,7 @@ package struct ProtobufReader: Sendable {
         }
     }
 
-    private func cut(_ number: Int) -> Malformed { Malformed(description: "field \(number) is cut") }
+    private func cut(_ number: Int) -> Malformed { Malformed(description: "field \(number) is truncated") }
 }
 
 extension ProtobufReader.Field {

@@ -4,7 +4,7 @@ internal import Synchronization
 /// The standard health service, `grpc.health.v1.Health`, for load balancers and probes (github.com/grpc/grpc,
 /// doc/health-checking.md).
 ///
-/// The empty name stands for the server as a whole and serves from the start.
+/// The empty service name refers to the whole server, and its initial status is `serving`.
 public final class RPCHealth: Sendable {
     /// The health of a service.
     public enum Status: Int32, Sendable, Hashable {
@@ -41,7 +41,7 @@ public final class RPCHealth: Sendable {
         state.withLock { $0.statuses[service] }
     }
 
-    /// Sets every service to not serving, for good, and ends all watches, which would delay a graceful shutdown.
+    /// Permanently marks every service as not serving, and ends all watches so that they do not delay a shutdown.
     public func shutdown() {
         state.withLock { state in
             state.isShutDown = true
@@ -54,7 +54,7 @@ public final class RPCHealth: Sendable {
         }
     }
 
-    /// The service for ``RPCServer``.
+    /// The service to register with an ``RPCServer``.
     public var service: RPCService {
         RPCService(
             name: "grpc.health.v1.Health",
@@ -78,7 +78,8 @@ public final class RPCHealth: Sendable {
 
     /// Asks a server for the status of one of its services; the empty name is the server as a whole.
     ///
-    /// - Throws: `RPCError`; notFound for a service that it does not know, unimplemented without a health service.
+    /// - Throws: ``RPCError`` with code `notFound` for an unknown service, or `unimplemented` if the server has no
+    ///   health service.
     public static func check(
         _ service: String = "",
         of client: RPCClient,

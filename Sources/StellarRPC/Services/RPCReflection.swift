@@ -18,12 +18,12 @@ public struct RPCReflection: Sendable {
         do throws(ProtobufReader.Malformed) {
             index = try ReflectionIndex(files.map { ByteBuffer(bytes: $0) })
         } catch {
-            throw RPCError(.invalidArgument, "the files to reflect are not file descriptors: \(error)")
+            throw RPCError(.invalidArgument, "invalid file descriptors for reflection: \(error)")
         }
         names = (services.map(\.name) + Self.serviceNames).sorted()
     }
 
-    /// The services for ``RPCServer``, beside the described ones.
+    /// The reflection services to register with an ``RPCServer``, in addition to the services they describe.
     public var services: [RPCService] {
         Self.serviceNames.map { name in
             RPCService(

@@ -80,8 +80,8 @@ package struct ReflectionIndex: Sendable {
         }
     }
 
-    /// DescriptorProto: name 1, field 2, nested message 3, enum 4, extension 6, oneof 8. Nested ones wait in a list instead of
-    /// on the stack, however deep.
+    /// DescriptorProto: name 1, field 2, nested message 3, enum 4, extension 6, oneof 8. Nested messages go on a work
+    /// list, so that deep nesting cannot overflow the stack.
     private mutating func addMessage(
         _ bytes: ByteBuffer,
         in scope: String,

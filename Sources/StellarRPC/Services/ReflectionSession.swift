@@ -22,8 +22,8 @@ package struct ReflectionSession: Sendable {
         self.services = services
     }
 
-    /// A ServerReflectionResponse: valid_host 1, original_request 2, and one of files 4, extension numbers 5, services 6,
-    /// error 7.
+    /// A ServerReflectionResponse: valid_host 1, original_request 2, and one of files 4, extension numbers 5, services
+    /// 6, error 7.
     package mutating func respond(to request: ByteBuffer) throws(RPCError) -> ByteBuffer {
         let (host, query) = try Self.parse(request)
         var response = ProtobufWriter()

@@ -1,4 +1,5 @@
-/// Base64 (RFC 4648 section 4) of `-bin` metadata. Encodes without padding and decodes with or without it, as gRPC requires.
+/// Base64 (RFC 4648 section 4) of `-bin` metadata. Encodes without padding and decodes with or without it, as gRPC
+/// requires.
 package enum Base64 {
     private static let alphabet = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 

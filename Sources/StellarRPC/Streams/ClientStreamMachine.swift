@@ -1,11 +1,12 @@
 package import NIOCore
 
-/// The client's side of one gRPC call: turns headers and data into metadata, messages and a status. Pure.
+/// The client state machine for one gRPC call. It turns headers and data into metadata, messages and a status.
 package struct ClientStreamMachine {
     package enum Effect: Hashable {
         case initialMetadata(RPCMetadata)
         case message(ByteBuffer)
-        /// The call has ended; nil is OK. `reset` is the code of a RST_STREAM to send, where the peer has not ended the stream.
+        /// The call has ended, with a nil error for OK. `reset` is the RST_STREAM code to send if the stream is still
+        /// open.
         case end(RPCError?, trailers: RPCMetadata, reset: HTTP2ErrorCode?)
     }
 
@@ -88,7 +89,7 @@ package struct ClientStreamMachine {
                 return [.end(RPCError(code, message ?? "", metadata: trailers), trailers: trailers, reset: nil)]
             }
             guard deframer.isAtBoundary else {
-                return fail(RPCError(.internalError, "the response ended within a message"), reset: nil)
+                return fail(RPCError(.internalError, "the response ended in the middle of a message"), reset: nil)
             }
             state = .ended
             return [.end(nil, trailers: trailers, reset: nil)]

@@ -22,7 +22,8 @@ package enum GRPCTimeout {
         return overflow ? .seconds(value * (unit.nanoseconds / 1_000_000_000)) : .nanoseconds(nanoseconds)
     }
 
-    /// The timeout in the finest unit that fits, rounded up so that the peer never ends the call first. A negative one is `0n`.
+    /// The timeout in the finest unit that fits, rounded up so that the peer never ends the call first. A negative one
+    /// is `0n`.
     package static func format(_ timeout: Duration) -> String {
         let (seconds, attoseconds) = timeout.components
         guard seconds > 0 || attoseconds > 0 else { return "0n" }

@@ -31,7 +31,7 @@ package struct RequestHead: Sendable, Hashable {
                 isGRPC = Self.isGRPC(contentType: field.value)
             case "grpc-timeout":
                 guard let timeout = GRPCTimeout.parse(field.value) else {
-                    throw .status(RPCError(.internalError, "grpc-timeout is not a timeout: \(field.value.prefix(20))"))
+                    throw .status(RPCError(.internalError, "invalid grpc-timeout: \(field.value.prefix(20))"))
                 }
                 self.timeout = timeout
             case "grpc-encoding": encoding = field.value

@@ -1,8 +1,8 @@
 package import NIOCore
 
-/// The server's side of one gRPC call: checks the request and orders the response. Pure.
+/// The server state machine for one gRPC call. It validates the request and sequences the response.
 package struct ServerStreamMachine {
-    /// What the driver does, in order.
+    /// An action for the driver to perform, in order.
     package enum Effect: Hashable {
         /// The request's headers are valid: find the handler.
         case accept(RequestHead)
@@ -63,7 +63,7 @@ package struct ServerStreamMachine {
         }
     }
 
-    /// The bytes of one request message from here on.
+    /// Sets the maximum size of subsequent request messages, in bytes.
     package mutating func limitMessages(to count: Int) { deframer.maxMessageSize = count }
 
     package mutating func receive(data: ByteBuffer) -> [Effect] {
@@ -81,7 +81,7 @@ package struct ServerStreamMachine {
         guard hasRequest, !isEnded, !requestEnded else { return [] }
         requestEnded = true
         guard deframer.isAtBoundary else {
-            return fail(RPCError(.internalError, "the request ended within a message"))
+            return fail(RPCError(.internalError, "the request ended in the middle of a message"))
         }
         return [.requestEnd]
     }
@@ -141,7 +141,8 @@ package struct ServerStreamMachine {
         [HTTP2Header(":status", "200"), HTTP2Header("content-type", "application/grpc")]
     }
 
-    /// Bytes of a status message. Peers accept header lists of at least 8 KiB, and percent-encoding may triple a text.
+    /// The maximum length of a status message, in bytes. Percent-encoding can triple it, and peers may accept only 8
+    /// KiB of headers.
     package static let maxStatusMessage = 2048
 
     private static func bounded(_ text: String) -> String {

@@ -1,6 +1,6 @@
 package import NIOCore
 
-/// Reads a channel when someone asks, so that its other end writes no faster than that. The channel has no `autoRead`.
+/// Reads from a channel on demand, which applies backpressure to the sender. The channel must have `autoRead` off.
 package final class ByteReader: ChannelInboundHandler, @unchecked Sendable {  // why: one event loop uses it
     package typealias InboundIn = ByteBuffer
 
@@ -28,7 +28,7 @@ package final class ByteReader: ChannelInboundHandler, @unchecked Sendable {  //
     }
 
     package func channelActive(context: ChannelHandlerContext) {
-        // A channel that is not active yet forgets what it was asked for.
+        // A read requested before the channel became active is lost, so request it again.
         if waiting != nil { context.read() }
         context.fireChannelActive()
     }

@@ -10,7 +10,7 @@ final class Eventually<Value: Sendable>: Sendable {
 
     private let state = Mutex(State())
 
-    /// The first result stays.
+    /// Sets the result. Only the first call has an effect.
     func set(_ result: Result<Value, RPCError>) {
         let waiters = state.withLock { state -> [CheckedContinuation<Value, any Error>] in
             guard state.result == nil else { return [] }
@@ -21,7 +21,7 @@ final class Eventually<Value: Sendable>: Sendable {
         for waiter in waiters { waiter.resume(with: result.mapError { $0 as any Error }) }
     }
 
-    /// - Throws: the failure; `cancelled` with the waiting task.
+    /// - Throws: The stored error, or `cancelled` if the waiting task is cancelled.
     func get() async throws -> Value {
         if let result = state.withLock({ $0.result }) { return try result.get() }
         let id = state.withLock { state in

@@ -7,7 +7,7 @@ protocol LoopMailboxReceiver<Command>: AnyObject {
     func receive(_ commands: [Command])
 }
 
-/// A queue of commands for an event loop, from any thread. All commands between two wake-ups of the loop cost one wake-up.
+/// A thread-safe command queue for an event loop. Commands are batched, so a burst wakes the loop only once.
 final class LoopMailbox<Command: Sendable>: Sendable {
     private struct State {
         var pending: [Command] = []

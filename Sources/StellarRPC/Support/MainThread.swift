@@ -1,15 +1,15 @@
 package import NIOCore
 import NIOPosix
 
-/// Runs a whole program on its first thread: its tasks, and the event loop of its one connection.
+/// Runs a process's tasks and its event loop on the main thread.
 ///
-/// A command-line tool lives for milliseconds. Swift's executor would start two threads for it and the event loop a third, and
-/// each response would wait for a switch between them.
+/// This speeds up short-lived command-line tools. Otherwise Swift's executor would start two threads and NIO a third,
+/// and every response would incur a context switch.
 package enum MainThread {
-    /// The event loop that ``run(_:)`` made of the first thread; nil elsewhere.
+    /// The event loop that ``run(_:)`` started on the main thread, or nil on a thread without an event loop.
     package static var eventLoop: (any EventLoop)? { MultiThreadedEventLoopGroup.currentEventLoop }
 
-    /// Runs `body`, which ends the process.
+    /// Runs `body`, which must exit the process.
     package static func run(_ body: @escaping @Sendable () async -> Never) {
         MultiThreadedEventLoopGroup.withCurrentThreadAsEventLoop { loop in
             Task(executorPreference: EventLoopExecutor(loop: loop)) { await body() }
@@ -17,7 +17,7 @@ package enum MainThread {
     }
 }
 
-/// An event loop that runs Swift's jobs between its events.
+/// A task executor that runs jobs on an event loop.
 private final class EventLoopExecutor: TaskExecutor {
     private let loop: any EventLoop
 

@@ -2,15 +2,16 @@ import DequeModule
 package import NIOCore
 import Synchronization
 
-/// The messages between the event loop and the task that reads them, with their flow-control credit.
+/// Queues messages from the event loop for the task that reads them, and manages their flow-control credit.
 ///
-/// Credit returns to the peer when a message is read, and at once while no message waits: the next message must be able to
-/// arrive. So a stream holds at most one window of unread messages and one incomplete message.
+/// Credit is returned to the peer when a message is read. While the queue is empty it is returned immediately, so that
+/// a message larger than the window can still arrive. A stream therefore buffers at most one window of unread messages
+/// plus one incomplete message.
 package final class MessageInbox: Sendable {
     private struct State {
         var queue = Deque<ByteBuffer>()
         var queuedBytes = 0
-        /// Credit of received bytes that the peer has not got back.
+        /// Flow-control credit that has not been returned to the peer yet.
         var heldCredit = 0
         /// Set once; the inner nil is the regular end.
         var end: RPCError??
@@ -66,7 +67,7 @@ package final class MessageInbox: Sendable {
         return release
     }
 
-    /// Ends the sequence after the queued messages, with an error or without. The first end stays.
+    /// Ends the sequence after the queued messages, optionally with an error. Only the first call has an effect.
     package func finish(_ error: RPCError?) {
         let waiter = state.withLock { state -> CheckedContinuation<ByteBuffer?, any Error>? in
             guard state.end == nil else { return nil }
@@ -80,7 +81,8 @@ package final class MessageInbox: Sendable {
 
     /// The next message; nil after the last.
     ///
-    /// - Throws: the error that ended the sequence, after the messages before it; `cancelled` when the reading task is cancelled.
+    /// - Throws: the error that ended the sequence, after the messages before it; `cancelled` when the reading task is
+    ///   cancelled.
     package func next() async throws -> ByteBuffer? {
         if let step = take() { return try step.get() }
         return try await withTaskCancellationHandler {

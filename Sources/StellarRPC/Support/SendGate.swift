@@ -17,7 +17,7 @@ package final class SendGate: Sendable {
         self.limit = limit
     }
 
-    /// Bytes that entered and have not left.
+    /// The number of bytes queued but not yet written.
     package var buffered: Int { state.withLock { $0.buffered } }
 
     /// Adds `bytes`; suspends first while the limit is reached. A message larger than the limit enters alone.
@@ -77,7 +77,7 @@ package final class SendGate: Sendable {
         state.withLock { $0.buffered = buffered }
     }
 
-    /// Fails all waiting and later senders. The first error stays.
+    /// Fails all current and future senders. Only the first call has an effect.
     package func close(_ error: RPCError) {
         let waiters = state.withLock { state in
             state.closed = state.closed ?? error

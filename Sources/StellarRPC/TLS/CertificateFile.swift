@@ -1,20 +1,20 @@
 internal import COpenSSL
 internal import StellarPlatform
 
-/// What people want to know of a certificate in a PEM file: the first in it.
+/// A summary of the first certificate in a PEM file.
 package struct CertificateFile: Sendable, Hashable {
     /// The distinguished name in the form of RFC 2253: `CN=R11,O=Let's Encrypt,C=US`.
     package var issuer: String
-    /// From when on it is valid, in seconds since 1970.
+    /// The start of the validity period, in seconds since 1970.
     package var start: Int64
-    /// When it expires, in seconds since 1970.
+    /// The expiry time, in seconds since 1970.
     package var expiry: Int64
-    /// When the file was written, in seconds since 1970.
+    /// The file's modification time, in seconds since 1970.
     package var written: Int64
 
-    /// nil if there is no certificate in the file.
+    /// Reads the file at `path`. Returns nil if it contains no certificate.
     ///
-    /// - Parameter host: a name that it must be valid for.
+    /// - Parameter host: If set, the certificate must also be valid for this host name.
     package init?(_ path: String, for host: String? = nil) {
         defer { OpenSSLFailure.clear() }
         var status = stat()

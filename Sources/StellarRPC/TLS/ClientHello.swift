@@ -2,11 +2,11 @@ import NIOCore
 
 /// The first message of a TLS client (RFC 8446, section 4.1.2).
 package enum ClientHello {
-    /// All servers take this one. For another, which the host may prefer, a server can ask for a second ClientHello (section
-    /// 4.1.4) before it looks at the name.
+    /// A key exchange group that all servers support. With another group, a server might request a second ClientHello
+    /// (section 4.1.4) before it looks at the server name.
     private static let group = "P-256"
 
-    /// - Parameter name: of the server that the client wants (RFC 6066, section 3).
+    /// - Parameter name: The server name to send as SNI (RFC 6066, section 3).
     package static func bytes(for name: String) throws(RPCTLSError) -> [UInt8] {
         let context = try TLSContext(.client(.init(serverName: name, skipVerification: true)))
         try context.offer(groups: group)

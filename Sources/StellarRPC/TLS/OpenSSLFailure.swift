@@ -1,7 +1,7 @@
 internal import COpenSSL
 
-/// The errors in OpenSSL's queue of this thread, oldest first. Queues are per thread: take them in the function of the failed
-/// call, and `clear` the queue before that call.
+/// The errors in OpenSSL's queue of this thread, oldest first. Queues are per thread: take them in the function of the
+/// failed call, and `clear` the queue before that call.
 struct OpenSSLFailure {
     private(set) var codes: [CUnsignedLong] = []
 
@@ -22,7 +22,7 @@ struct OpenSSLFailure {
 
     func contains(ssl reason: CInt) -> Bool { contains(library: CInt(ERR_LIB_SSL), reason: reason) }
 
-    /// The reasons in words: `no start line`.
+    /// OpenSSL's reason strings, such as `no start line`.
     var reason: String {
         var words: [String] = []
         for code in codes {

@@ -1,14 +1,14 @@
 import NIOCore
 
-/// Detects a server that speaks TLS, by the alert with which it responds. First handler of a client's pipeline without TLS.
+/// Detects a TLS server from the alert it sends to a plaintext client. Must be the first handler in the pipeline.
 ///
 /// It checks the first bytes and then removes itself.
 final class PlaintextProbe: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
 
-    /// An alert's type and the first byte of its version (RFC 8446, section 5.1). In HTTP/2 it would begin a frame of more than
-    /// a megabyte, where the first one is SETTINGS.
+    /// The first two bytes of a TLS alert (RFC 8446, section 5.1). As HTTP/2 they would declare a frame of over a
+    /// megabyte, which cannot be the initial SETTINGS frame.
     private static let alert: [UInt8] = [21, 3]
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {

@@ -2,7 +2,7 @@ internal import COpenSSL
 internal import StellarPlatform
 
 extension RPCPeerCertificate {
-    /// Reads an `X509`, which stays the caller's. Texts that are not UTF-8 are repaired.
+    /// Reads an `X509` without taking ownership of it. Invalid UTF-8 is replaced.
     init?(_ certificate: OpaquePointer) {
         guard let subject = X509_get_subject_name(certificate), let fingerprint = Self.sha256(certificate) else {
             return nil
@@ -23,7 +23,7 @@ extension RPCPeerCertificate {
         MemoryBIO.bytes { i2d_X509_PUBKEY_bio($0, X509_get_X509_PUBKEY(certificate)) }
     }
 
-    /// Of the DER form.
+    /// Returns the SHA-256 digest of the certificate's DER encoding.
     static func sha256(_ certificate: OpaquePointer) -> [UInt8]? {
         var digest = [UInt8](repeating: 0, count: Int(EVP_MAX_MD_SIZE))
         var length: CUnsignedInt = 0
@@ -67,7 +67,7 @@ extension RPCPeerCertificate {
         }
     }
 
-    /// Four or sixteen bytes; anything else is no address.
+    /// Formats a 4-byte or 16-byte IP address. Returns nil for any other length.
     private static func address(_ bytes: UnsafeBufferPointer<UInt8>) -> String? {
         guard bytes.count == 4 || bytes.count == 16 else { return nil }
         var text = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))

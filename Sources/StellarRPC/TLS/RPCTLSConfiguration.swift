@@ -1,10 +1,11 @@
-/// The TLS configuration of a client or server. Both require TLS 1.2 or later, and HTTP/2 by ALPN (`h2`, RFC 9113, section
-/// 3.2).
+/// The TLS configuration of a client or server. Both require TLS 1.2 or later, and HTTP/2 by ALPN (`h2`, RFC 9113,
+/// section 3.2).
 ///
-/// Files are PEM. They are read when the client or server is made, and again when they change on disk (`reloadInterval`), so
-/// a renewed certificate needs no restart. If a changed file is invalid, the log reports it and the previous one stays in use.
+/// All files are in PEM format. They are read when the client or server is created and reloaded when they change, so
+/// renewing a certificate needs no restart. If a changed file is invalid, the error is logged and the previous contents
+/// remain in use.
 public enum RPCTLSConfiguration {
-    /// The time in which a peer must finish the handshake, which takes two round trips. A slower peer holds a socket and memory.
+    /// The default timeout for the TLS handshake, which keeps slow peers from holding a socket and memory.
     public static let defaultHandshakeTimeout: Duration = .seconds(10)
 
     /// The shortest interval between two checks of the files for changes. A check costs a `stat` per file.
@@ -12,13 +13,14 @@ public enum RPCTLSConfiguration {
 
     /// A certificate and its key, as two files.
     public struct Identity: Sendable, Hashable {
-        /// PEM: the certificate first, then those that lead to the root.
+        /// The path of a PEM file with the leaf certificate followed by any intermediates.
         public var certificateChainFile: String
 
-        /// PEM, not encrypted.
+        /// The path of an unencrypted PEM private key.
         public var privateKeyFile: String
 
-        /// Peers trust its issuer itself, so it is sent alone. Each further certificate costs both sides half a millisecond.
+        /// Whether to send only the leaf certificate, because peers trust its issuer directly. Each extra certificate
+        /// costs both sides about 0.5 ms.
         private(set) var needsNoChain = false
 
         public init(certificateChainFile: String, privateKeyFile: String) {
@@ -33,9 +35,9 @@ public enum RPCTLSConfiguration {
         }
     }
 
-    /// The authorities whose certificates are accepted.
+    /// The certificate authorities (CAs) to trust.
     public enum TrustRoots: Sendable, Hashable {
-        /// The distribution's authorities (Debian: package ca-certificates).
+        /// The system's CA store (the `ca-certificates` package on Debian).
         case system
 
         /// The certificates of one PEM file.
@@ -45,29 +47,29 @@ public enum RPCTLSConfiguration {
         case directory(String)
     }
 
-    /// The side that connects.
+    /// TLS settings for a client.
     public struct Client: Sendable, Hashable {
-        /// The authorities that a server's certificate must lead to.
+        /// The CAs used to verify the server's certificate.
         public var trustRoots: TrustRoots
 
-        /// The name or IP address that the server's certificate must be valid for, also sent as SNI if it is a name. `nil`
-        /// takes the host of the address dialed, and `localhost` for a unix socket.
+        /// The host name or IP address that the server's certificate must match. A host name is also sent as SNI.
+        /// Defaults to the host that the client connects to.
         public var serverName: String?
 
-        /// The URI that the server's certificate must have (RFC 5280, section 4.2.1.6), instead of a name or address. One that
-        /// ends with `/` admits each URI below it.
+        /// A URI that the server's certificate must contain (RFC 5280, section 4.2.1.6), checked instead of the host
+        /// name. A URI that ends in `/` matches any longer URI with that prefix.
         public var serverURI: String?
 
-        /// Sent to a server that requests it (mutual TLS).
+        /// The client certificate to present if the server requests one (mutual TLS).
         public var identity: Identity?
 
         /// Accepts any certificate. The connection is then encrypted, but the server can be anyone: for debugging only.
         public var skipVerification: Bool
 
-        /// The time from the open connection to the end of the handshake.
+        /// The timeout for the TLS handshake, measured from when the connection opens.
         public var handshakeTimeout: Duration
 
-        /// nil: the host's.
+        /// The clock used to check certificate validity, or nil for the system clock.
         package var clock: TLSClock?
 
         public init(
@@ -87,7 +89,7 @@ public enum RPCTLSConfiguration {
         }
     }
 
-    /// Whether a server requests certificates of its clients.
+    /// A server's policy for client certificates.
     public enum ClientCertificates: Sendable, Hashable {
         /// The server requests none.
         case none
@@ -99,16 +101,16 @@ public enum RPCTLSConfiguration {
         case require(TrustRoots)
     }
 
-    /// The side that listens.
+    /// TLS settings for a server.
     public struct Server: Sendable, Hashable {
         /// The server's certificate and key.
         public var identity: Identity
 
-        /// The certificates that clients need.
+        /// Whether client certificates are requested or required, and the CAs that verify them.
         public var clientCertificates: ClientCertificates
 
-        /// Serves clients without TLS on the same port, too. Their ``Caller`` is `tcp`; an ``RPCAuthorizer`` must decide about
-        /// them.
+        /// Whether plaintext clients may connect to the same port. They appear as a `tcp` ``Caller``, so use an
+        /// ``RPCAuthorizer`` to restrict them.
         public var allowsPlaintext: Bool
 
         /// Refuses clients that speak only TLS 1.2 (RFC 5246).
@@ -117,10 +119,10 @@ public enum RPCTLSConfiguration {
         /// Turn this off for a server of HTTP/1.1, which needs no ALPN.
         package var requiresHTTP2 = true
 
-        /// The time from the accepted connection to the end of the handshake.
+        /// The timeout for the TLS handshake, measured from when the connection is accepted.
         public var handshakeTimeout: Duration
 
-        /// nil: the host's.
+        /// The clock used to check certificate validity, or nil for the system clock.
         package var clock: TLSClock?
 
         public init(

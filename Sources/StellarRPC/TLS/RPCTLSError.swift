@@ -1,13 +1,13 @@
-/// An error of TLS, of its configuration or its handshake.
+/// A TLS configuration or handshake error.
 public struct RPCTLSError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The kind of failure. More may be added.
     public struct Code: Sendable, Hashable, CustomStringConvertible {
         public let description: String
 
-        /// A file of this side is missing or cannot be used; the message names it.
+        /// A local certificate or key file is missing or invalid. The message names the file.
         public static let configuration = Code(description: "configuration")
 
-        /// The peer's certificate leads to no trusted authority, or is for another use.
+        /// The peer's certificate was not issued by a trusted CA, or is not valid for this purpose.
         public static let untrusted = Code(description: "untrusted")
 
         /// The peer's certificate is not for the name that was dialed.
@@ -19,10 +19,10 @@ public struct RPCTLSError: Error, Sendable, Hashable, CustomStringConvertible {
         /// The peer requires a certificate, and this side sent none.
         public static let certificateRequired = Code(description: "certificate required")
 
-        /// The peer rejects the certificate of this side.
+        /// The peer rejected the local certificate.
         public static let refused = Code(description: "refused")
 
-        /// By the peer's clock, the certificate of this side has expired.
+        /// The peer rejected the local certificate as expired, according to its own clock.
         public static let refusedAsExpired = Code(description: "refused as expired")
 
         /// The peer does not speak TLS.
@@ -37,10 +37,10 @@ public struct RPCTLSError: Error, Sendable, Hashable, CustomStringConvertible {
         /// The peer broke the protocol, or refused the connection with an alert.
         public static let protocolViolation = Code(description: "protocol violation")
 
-        /// The handshake exceeded its time limit.
+        /// The handshake timed out.
         public static let timeout = Code(description: "timeout")
 
-        /// The connection ended before the handshake did.
+        /// The connection closed during the handshake.
         public static let closed = Code(description: "closed")
     }
 

@@ -1,6 +1,6 @@
-/// The time at which a peer's certificate must be valid, in place of the host's clock.
+/// A custom clock for checking the validity period of peer certificates.
 package final class TLSClock: Sendable, Hashable {
-    /// In seconds since 1970. Called for each connection, on its event loop.
+    /// Returns the current time in seconds since 1970. Called on the event loop for each connection.
     let now: @Sendable () -> Int64
 
     package init(now: @escaping @Sendable () -> Int64) { self.now = now }

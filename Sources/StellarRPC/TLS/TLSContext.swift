@@ -1,14 +1,13 @@
 internal import COpenSSL
 internal import StellarPlatform
 
-/// One `SSL_CTX`, which all connections of a client or server share. It is set up once from files; changed files make a new
-/// one.
+/// An `SSL_CTX` shared by all connections of a client or server. It is immutable; reloading creates a new context.
 struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only read after init, and counted atomically
     private let pointer: OpaquePointer
     private let role: TLSRole
 
-    /// The cipher suites of TLS 1.2 with forward secrecy and authenticated encryption, as all of TLS 1.3 have. RFC 9113,
-    /// appendix A forbids the others for HTTP/2.
+    /// The cipher suites of TLS 1.2 with forward secrecy and authenticated encryption, as all of TLS 1.3 have. RFC
+    /// 9113, appendix A forbids the others for HTTP/2.
     private static let cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
 
     /// `h2` in the form of RFC 7301, section 3.1: a length, then the name.
@@ -17,7 +16,7 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
     init(_ role: TLSRole) throws(RPCTLSError) {
         OpenSSLFailure.clear()
         guard let pointer = SSL_CTX_new(TLS_method()) else {
-            throw RPCTLSError(.configuration, "OpenSSL cannot make a context: \(OpenSSLFailure.take().reason)")
+            throw RPCTLSError(.configuration, "OpenSSL cannot create a context: \(OpenSSLFailure.take().reason)")
         }
         do throws(RPCTLSError) {
             try Self.setUp(pointer, as: role)
@@ -37,7 +36,7 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
     func offer(groups: String) throws(RPCTLSError) {
         OpenSSLFailure.clear()
         guard COpenSSL_SSL_CTX_set1_groups_list(pointer, groups) == 1 else {
-            throw RPCTLSError(.configuration, "OpenSSL has none of the groups \(groups)")
+            throw RPCTLSError(.configuration, "OpenSSL supports none of the groups \(groups)")
         }
     }
 
@@ -48,14 +47,14 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
             COpenSSL_SSL_OP_NO_COMPRESSION() | COpenSSL_SSL_OP_NO_RENEGOTIATION()
                 | COpenSSL_SSL_OP_CIPHER_SERVER_PREFERENCE() | COpenSSL_SSL_OP_NO_TICKET()
         )
-        // No session is resumed: a connection lives long, and a resumed one would skip the check of the certificate against
-        // trust roots that changed since.
+        // Disable session resumption. Connections are long-lived, and a resumed session would skip verification against
+        // trust roots that have since changed.
         _ = COpenSSL_SSL_CTX_set_session_cache_mode(pointer, CLong(SSL_SESS_CACHE_OFF))
         _ = SSL_CTX_set_num_tickets(pointer, 0)
-        // An idle connection of a stranger frees its two record buffers (34 KiB).
+        // Free the two record buffers (34 KiB) while an unauthenticated connection is idle.
         _ = COpenSSL_SSL_CTX_set_mode(pointer, CLong(SSL_MODE_RELEASE_BUFFERS))
         guard SSL_CTX_set_cipher_list(pointer, cipherSuites) == 1 else {
-            throw RPCTLSError(.configuration, "OpenSSL has none of the cipher suites \(cipherSuites)")
+            throw RPCTLSError(.configuration, "OpenSSL supports none of the cipher suites \(cipherSuites)")
         }
         // OpenSSL would otherwise prompt on the terminal for the passphrase of an encrypted key.
         SSL_CTX_set_default_passwd_cb(pointer) { _, _, _, _ in -1 }
@@ -112,8 +111,8 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
         )
     }
 
-    /// OpenSSL refuses a certificate whose extended key usage has no `clientAuth`, and takes one without that extension: a
-    /// server's certificate of the same authority, perhaps.
+    /// Requires the `clientAuth` extended key usage. By default OpenSSL accepts a certificate without that extension,
+    /// which could be a server certificate from the same CA.
     private static let isForClients: @convention(c) (CInt, OpaquePointer?) -> CInt = { isValid, store in
         guard isValid == 1, X509_STORE_CTX_get_error_depth(store) == 0,
             let certificate = X509_STORE_CTX_get_current_cert(store),
@@ -135,13 +134,13 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
         return nil
     }
 
-    /// Makes the engine of a connection.
+    /// Creates the TLS engine for a connection.
     ///
-    /// - Parameter host: for a client, the name or address of the server as it was dialed, unless the configuration has one.
+    /// - Parameter host: For a client, the host it connected to. A configured server name takes precedence.
     func makeEngine(host: String?, uri: String? = nil) throws(RPCTLSError) -> TLSEngine {
         OpenSSLFailure.clear()
         guard let ssl = SSL_new(pointer) else {
-            throw RPCTLSError(.configuration, "OpenSSL cannot make a connection: \(OpenSSLFailure.take().reason)")
+            throw RPCTLSError(.configuration, "OpenSSL cannot create a connection: \(OpenSSLFailure.take().reason)")
         }
         if let clock = role.clock { X509_VERIFY_PARAM_set_time(SSL_get0_param(ssl), time_t(clamping: clock.now())) }
         switch role {
@@ -159,15 +158,15 @@ struct TLSContext: ~Copyable, @unchecked Sendable {  // why: SSL_CTX is only rea
                 SSL_free(ssl)
                 throw RPCTLSError(
                     .configuration,
-                    "\"\(name)\" is neither a host name nor an IP address to verify a server by"
+                    "invalid server name \"\(name)\": expected a host name or an IP address"
                 )
             }
             return try TLSEngine(taking: ssl, side: .client(expecting: name))
         }
     }
 
-    /// Requires that the server's certificate is for `name`. Refuses an empty name, which would disable the check, and one with
-    /// a NUL byte, which would shorten it.
+    /// Requires that the server's certificate is for `name`. Refuses an empty name, which would disable the check, and
+    /// one with a NUL byte, which would shorten it.
     private static func expect(_ name: String, of ssl: OpaquePointer) -> Bool {
         guard !name.isEmpty, !name.utf8.contains(0) else { return false }
         let parameters = SSL_get0_param(ssl)

@@ -2,10 +2,10 @@ package import Logging
 package import NIOCore
 internal import Synchronization
 
-/// Makes the TLS handler of each connection of a client or server, from files that may be replaced at any time.
+/// Creates TLS handlers for new connections, and reloads the certificate files when they change.
 ///
-/// A new connection compares the files' stamps, if the last check is a second or more ago. If one changed, all files are read
-/// again. Established connections keep their certificates.
+/// The files are checked when a connection opens, at most once per second. If any has changed, all are reloaded.
+/// Established connections keep their certificates.
 package final class TLSContextSource: Sendable {
     private struct State: ~Copyable {
         var context: TLSContext
@@ -49,17 +49,17 @@ package final class TLSContextSource: Sendable {
     /// The time in which a peer must finish the handshake.
     var handshakeTimeout: Duration { role.handshakeTimeout }
 
-    /// Makes the handler of a connection: the first one of its pipeline.
+    /// Creates the TLS handler for a connection. It must be the first handler in the pipeline.
     ///
     /// - Parameters:
-    ///   - host: for a client, the host of the address it dialed; the server's certificate must be for it.
-    ///   - uri: in place of the `serverURI` of the configuration.
-    /// - Throws: ``RPCTLSError/Code/configuration`` when the host is neither a name nor an address.
+    ///   - host: For a client, the host it connected to, which the server's certificate must match.
+    ///   - uri: Overrides the configuration's `serverURI`.
+    /// - Throws: ``RPCTLSError/Code/configuration`` if `host` is not a valid host name or IP address.
     package func makeHandler(host: String? = nil, uri: String? = nil) throws(RPCTLSError) -> TLSHandler {
         TLSHandler(engine: try makeEngine(host: host, uri: uri), handshakeTimeout: role.handshakeTimeout)
     }
 
-    /// The same without a pipeline.
+    /// Creates a TLS engine for use without a channel pipeline.
     ///
     /// - Parameter now: decides whether the files are due for a check.
     package func makeEngine(
@@ -93,8 +93,8 @@ package final class TLSContextSource: Sendable {
         }
     }
 
-    /// Reads the files again if a stamp changed. Keeps the new stamps even if a file cannot be used, so that the log reports
-    /// each change once and not every second.
+    /// Reads the files again if a stamp changed. Keeps the new stamps even if a file cannot be used, so that the log
+    /// reports each change once and not every second.
     ///
     /// - Returns: whether a stamp changed.
     private static func refresh(_ state: inout State, _ role: TLSRole) throws(RPCTLSError) -> Bool {

@@ -1,12 +1,12 @@
 internal import COpenSSL
 package import NIOCore
 
-/// One TLS connection without a socket: takes the peer's bytes and this side's plaintext, and returns effects, in order.
+/// A TLS connection that is independent of any socket. Each method returns the effects to perform, in order.
 ///
 /// ## Design
 /// OpenSSL reads from and writes to two memory BIOs. Each call here empties the second one: OpenSSL's output becomes an
-/// effect, even when the call failed (an alert gives the peer the reason). After `.failed` or `.ended` the engine returns no
-/// more effects. It does not wait or keep time; the driver limits the handshake's time.
+/// effect, even when the call failed (an alert gives the peer the reason). After `.failed` or `.ended` the engine
+/// returns no more effects. It does not wait or keep time; the driver limits the handshake's time.
 package struct TLSEngine: ~Copyable {
     package enum Side: Sendable, Hashable {
         /// The associated value is the name that the server's certificate must be for.
@@ -21,20 +21,20 @@ package struct TLSEngine: ~Copyable {
         /// Ciphertext for the peer.
         case send(ByteBuffer)
 
-        /// The handshake is done, with `h2`. Once.
+        /// The handshake is complete. Emitted once.
         case established(TLSEstablished)
 
-        /// Plaintext of the peer.
+        /// Decrypted data from the peer.
         case deliver(ByteBuffer)
 
-        /// The peer ended its output (close_notify). Last.
+        /// The peer sent close_notify. No effects follow.
         case ended
 
-        /// The connection has failed. Last.
+        /// The connection failed. No effects follow.
         case failed(RPCTLSError)
     }
 
-    /// Whether a peer's valid certificate counts no more.
+    /// Returns whether an otherwise valid peer certificate has been revoked.
     package typealias Revocation = @Sendable (RPCPeerCertificate) -> Bool
 
     private enum State {
@@ -43,15 +43,15 @@ package struct TLSEngine: ~Copyable {
         case done
     }
 
-    /// The piece of plaintext that OpenSSL encrypts between two reads of its output: four records of 16 KiB. So its buffer,
-    /// which never shrinks, stays small.
+    /// The amount of plaintext encrypted at a time: four 16 KiB records. This bounds OpenSSL's output buffer, which
+    /// never shrinks.
     private static let writeChunkBytes = 65_536
 
     /// The first bytes of HTTP/2 without TLS (RFC 9113, section 3.4). No TLS record begins with them.
     private static let plaintextOpening = Array("PRI *".utf8)
 
-    /// The alert unexpected_message (RFC 8446, section 6.2). OpenSSL would close without a response. A client that knows the
-    /// form of an alert (``PlaintextProbe``) learns from this one that the server speaks TLS.
+    /// The alert unexpected_message (RFC 8446, section 6.2). OpenSSL would close without a response. A client that
+    /// knows the form of an alert (``PlaintextProbe``) learns from this one that the server speaks TLS.
     private static let plaintextAlert: [UInt8] = [21, 3, 1, 0, 2, 2, 10]
 
     var isRevoked: Revocation?
@@ -64,7 +64,7 @@ package struct TLSEngine: ~Copyable {
     /// A client's first bytes, up to the length of `plaintextOpening`.
     private var opening: [UInt8] = []
 
-    /// Takes over a fresh `SSL`.
+    /// Takes ownership of a new `SSL` object.
     init(taking ssl: OpaquePointer, side: Side) throws(RPCTLSError) {
         guard let input = BIO_new(BIO_s_mem()), let output = BIO_new(BIO_s_mem()) else {
             SSL_free(ssl)
@@ -89,7 +89,7 @@ package struct TLSEngine: ~Copyable {
         state == .handshaking ? advance() : []
     }
 
-    /// Bytes of the peer, cut anywhere.
+    /// Processes ciphertext from the peer, which need not end on a record boundary.
     package mutating func receive(_ bytes: ByteBuffer) -> [Effect] {
         guard state != .done, bytes.readableBytes > 0 else { return [] }
         if opening.count < Self.plaintextOpening.count {
@@ -168,15 +168,15 @@ package struct TLSEngine: ~Copyable {
                 return output(then: .failed(error))
             }
             state = .established
-            // A peer with a certificate may keep its record buffers: to allocate them for each small call costs as much as
-            // its encryption.
+            // Keep the record buffers for authenticated peers. Reallocating them for each small call costs as much as
+            // encrypting it.
             if session.peerCertificate != nil { _ = COpenSSL_SSL_clear_mode(ssl, CLong(SSL_MODE_RELEASE_BUFFERS)) }
             effects = output(then: .established(session))
         }
         return effects.isEmpty ? read() : effects + read()
     }
 
-    /// Why a handshake that OpenSSL accepted does not count.
+    /// Runs additional checks after OpenSSL accepts the handshake, and returns the error if one fails.
     private func objection(to certificate: RPCPeerCertificate?) -> RPCTLSError? {
         guard agreedOnHTTP2 || !requiresHTTP2 else { return Self.noHTTP2 }
         if case .clientOfURI(let uri) = side, certificate?.has(uri: uri) != true {
@@ -250,8 +250,8 @@ package struct TLSEngine: ~Copyable {
     private var established: TLSEstablished {
         var peer: RPCPeerCertificate?
         if let certificate = SSL_get1_peer_certificate(ssl) {
-            // OpenSSL fails the handshake of a client whose certificate is not valid. A caller's subject must not depend on
-            // that alone.
+            // OpenSSL fails the handshake of a client whose certificate is not valid. A caller's subject must not
+            // depend on that alone.
             if side != .server || SSL_get_verify_result(ssl) == X509_V_OK { peer = RPCPeerCertificate(certificate) }
             X509_free(certificate)
         }
@@ -270,7 +270,7 @@ package struct TLSEngine: ~Copyable {
 
     private static let noHTTP2 = RPCTLSError(.noApplicationProtocol, "the peer does not offer HTTP/2 (ALPN h2)")
 
-    /// The error of the last call, in words that name the side that must change.
+    /// Describes the last OpenSSL error, including which side needs fixing.
     private func describe(_ result: CInt) -> RPCTLSError {
         TLSFailure.describe(
             OpenSSLFailure.take(),
@@ -286,9 +286,9 @@ package struct TLSEstablished: Sendable, Equatable {
     /// Verified, unless a client's verification is off.
     package var peerCertificate: RPCPeerCertificate?
 
-    /// `TLSv1.3`
+    /// The protocol version, such as `TLSv1.3`.
     package var version: String
 
-    /// `TLS_AES_256_GCM_SHA384`
+    /// The cipher suite, such as `TLS_AES_256_GCM_SHA384`.
     package var cipher: String
 }

@@ -33,7 +33,7 @@ enum TLSFiles {
         try checkPrivate(key)
     }
 
-    /// Loads certificate, key and authorities, if they are one file that ``TLSLogin`` takes.
+    /// Loads the certificate, key and CAs through the ``TLSLogin`` fast path, if they are all in one file.
     static func useLogin(of client: RPCTLSConfiguration.Client, in context: OpaquePointer) throws(RPCTLSError) -> Bool {
         guard case .file(let path) = client.trustRoots,
             client.identity == .init(certificateFile: path, privateKeyFile: path)
@@ -45,7 +45,7 @@ enum TLSFiles {
         return true
     }
 
-    /// Loads the authorities that certificates must lead to.
+    /// Loads the trusted CA certificates.
     static func trust(_ roots: RPCTLSConfiguration.TrustRoots, in context: OpaquePointer) throws(RPCTLSError) {
         OpenSSLFailure.clear()
         switch roots {
@@ -72,8 +72,8 @@ enum TLSFiles {
         }
     }
 
-    /// Sends the names of the accepted authorities to clients, so that one with several certificates can choose. The system's
-    /// are too many to send.
+    /// Advertises the accepted CA names, so that a client with several certificates can choose one. The system store is
+    /// too large to advertise.
     static func nameAuthorities(_ roots: RPCTLSConfiguration.TrustRoots, in context: OpaquePointer) {
         let files: [String] =
             switch roots {
@@ -95,7 +95,7 @@ enum TLSFiles {
             || failure.contains(library: CInt(ERR_LIB_X509), reason: X509_R_NO_CERTIFICATE_OR_CRL_FOUND)
             || failure.contains(library: CInt(ERR_LIB_OSSL_DECODER), reason: COpenSSL_ERR_R_UNSUPPORTED())
         {
-            return RPCTLSError(.configuration, "\(what) \(path) is not PEM: it has no BEGIN line for one")
+            return RPCTLSError(.configuration, "\(what) \(path) is not PEM: it has no matching BEGIN line")
         }
         return RPCTLSError(.configuration, "\(what) \(path) cannot be used: \(failure.reason)")
     }
@@ -111,7 +111,7 @@ enum TLSFiles {
         }
     }
 
-    /// A key that every user can read is no secret.
+    /// Rejects a world-readable private key.
     private static func checkPrivate(_ path: String) throws(RPCTLSError) {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IROTH != 0 else { return }

@@ -2,9 +2,9 @@ package import NIOCore
 
 /// The driver of a ``TLSEngine``: the first handler of a pipeline with TLS.
 ///
-/// It holds `channelActive` back until the handshake is done, and fires ``TLSEstablished`` just before it. If the handshake
-/// fails it fires `errorCaught` with an ``RPCTLSError`` and closes the channel. It keeps earlier writes until then. Add it in
-/// the channel's initializer, before the channel is active.
+/// It holds `channelActive` back until the handshake is done, and fires ``TLSEstablished`` just before it. If the
+/// handshake fails it fires `errorCaught` with an ``RPCTLSError`` and closes the channel. It keeps earlier writes until
+/// then. Add it in the channel's initializer, before the channel is active.
 package final class TLSHandler: ChannelDuplexHandler {
     package typealias InboundIn = ByteBuffer
     package typealias InboundOut = ByteBuffer
@@ -29,7 +29,7 @@ package final class TLSHandler: ChannelDuplexHandler {
         let limit = handshakeTimeout
         timeout = context.eventLoop.scheduleTask(in: TimeAmount(limit)) {
             handler.value.fail(
-                RPCTLSError(.timeout, "the TLS handshake was not done within \(limit)"),
+                RPCTLSError(.timeout, "the TLS handshake did not finish within \(limit)"),
                 context: bound.value
             )
         }
@@ -78,9 +78,9 @@ package final class TLSHandler: ChannelDuplexHandler {
 
     // MARK: - Effects
 
-    /// Sends the output of one step, of the handshake and of the handlers above, in one flush. So a client's last flight and its
-    /// first frames arrive together, and a server that refuses the client has read all input. With unread bytes its kernel
-    /// would reset the connection, and the alert with the reason could be lost.
+    /// Sends the output of one step, of the handshake and of the handlers above, in one flush. So a client's last
+    /// flight and its first frames arrive together, and a server that refuses the client has read all input. With
+    /// unread bytes its kernel would reset the connection, and the alert with the reason could be lost.
     private func perform(_ effects: [TLSEngine.Effect], context: ChannelHandlerContext) {
         var wrote = false
         for effect in effects {
@@ -144,7 +144,7 @@ package final class TLSHandler: ChannelDuplexHandler {
         context.close(promise: nil)
     }
 
-    /// Ends the handler, once.
+    /// Shuts down the handler. Only the first call has an effect.
     private func finish(_ error: RPCTLSError?, context: ChannelHandlerContext) {
         guard !isDone else { return }
         isDone = true

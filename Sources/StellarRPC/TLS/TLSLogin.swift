@@ -1,11 +1,11 @@
 internal import COpenSSL
 
-/// Loads a PEM file with a client's certificate, its authorities and its EC key, in this order.
+/// A fast path for loading a PEM file that holds a client certificate, its CAs and its EC key, in that order.
 ///
-/// ``TLSFiles`` has the same result in twice the time. OpenSSL 3.0 searches all its decoders for each key and certificate that it
-/// reads, and would read the file three times.
+/// ``TLSFiles`` gives the same result but takes twice as long, because it reads the file three times and OpenSSL 3.0
+/// searches all its decoders for each key and certificate.
 enum TLSLogin {
-    /// - Returns: false for any other file. ``TLSFiles`` then loads it, or says what is wrong with it.
+    /// - Returns: `false` if the file has any other layout. ``TLSFiles`` then loads it or reports the error.
     static func load(_ path: String, into context: OpaquePointer) -> Bool {
         defer { OpenSSLFailure.clear() }
         let blocks = PEMBlock.all(in: path)
@@ -29,12 +29,12 @@ enum TLSLogin {
 
 /// One part of a PEM file (RFC 7468, section 2).
 private struct PEMBlock {
-    /// What follows `BEGIN`.
+    /// The label after `BEGIN`, such as `CERTIFICATE`.
     var label: String
-    /// DER.
+    /// The DER-encoded contents.
     var bytes: [UInt8]
 
-    /// Those up to the first that is not valid; none if the file cannot be read.
+    /// Returns the file's blocks up to the first invalid one, or none if the file cannot be read.
     static func all(in path: String) -> [PEMBlock] {
         guard let file = BIO_new_file(path, "r") else { return [] }
         defer { BIO_free(file) }

@@ -1,14 +1,15 @@
 import NIOCore
 
-/// Detects by the first byte whether a client speaks TLS. First handler of a server's pipeline that serves clients with and
-/// without it (``RPCTLSConfiguration/Server/allowsPlaintext``).
+/// Detects whether a client uses TLS, for servers that set ``RPCTLSConfiguration/Server/allowsPlaintext``.
 ///
-/// It holds `channelActive` back until that byte is here, adds a ``TLSHandler`` for it or not, and removes itself.
+/// It must be the first handler in the pipeline. It delays `channelActive` until the first byte arrives, adds a
+/// ``TLSHandler`` if needed, and then removes itself.
 final class TLSProbe: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
 
-    /// The type of a record of the handshake, with which a client begins (RFC 8446, section 5.1). HTTP/2 begins with `P`.
+    /// The type of a record of the handshake, with which a client begins (RFC 8446, section 5.1). HTTP/2 begins with
+    /// `P`.
     private static let handshake: UInt8 = 22
 
     private let source: TLSContextSource

@@ -1,7 +1,7 @@
 internal import COpenSSL
 internal import StellarPlatform
 
-/// The failed verification of a peer's certificate, with the certificate.
+/// The details of a failed peer certificate verification.
 struct TLSVerification {
     /// `X509_V_ERR_…`
     private let result: CInt
@@ -28,7 +28,7 @@ struct TLSVerification {
         end = X509_cmp_current_time(X509_get0_notAfter(leaf)) < 0 ? Self.text(X509_get0_notAfter(leaf)) : nil
     }
 
-    /// The error in words that name the certificate and the reason.
+    /// Returns an error that names the certificate and the reason it was rejected.
     func describe(_ side: TLSEngine.Side) -> RPCTLSError {
         let whose: String
         switch side {
@@ -39,18 +39,18 @@ struct TLSVerification {
         case X509_V_ERR_HOSTNAME_MISMATCH, X509_V_ERR_IP_ADDRESS_MISMATCH:
             return RPCTLSError(.wrongName, "\(whose) is for \(names), not for that name")
         case X509_V_ERR_CERT_HAS_EXPIRED:
-            return RPCTLSError(.expired, end.map { "\(whose) expired on \($0)" } ?? "an authority of \(whose) expired")
+            return RPCTLSError(.expired, end.map { "\(whose) expired on \($0)" } ?? "a CA of \(whose) expired")
         case X509_V_ERR_CERT_NOT_YET_VALID:
-            return RPCTLSError(.expired, "\(whose) is not valid before \(start ?? "a later day")")
+            return RPCTLSError(.expired, "\(whose) is not valid before \(start ?? "a future date")")
         case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT, X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
             X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
             return RPCTLSError(
                 .untrusted,
-                "\(whose) is not trusted: no certificate of its issuer \(issuer ?? "") is known"
+                "\(whose) is not trusted: unknown issuer \(issuer ?? "")"
             )
         case X509_V_ERR_INVALID_PURPOSE:
             let usage = if case .server = side { "clientAuth" } else { "serverAuth" }
-            return RPCTLSError(.untrusted, "\(whose) is not for this use; issue one with extendedKeyUsage=\(usage)")
+            return RPCTLSError(.untrusted, "\(whose) has the wrong purpose; issue one with extendedKeyUsage=\(usage)")
         default:
             let reason = String(cString: X509_verify_cert_error_string(CLong(result)))
             return RPCTLSError(.untrusted, "\(whose) is not trusted: \(reason)")

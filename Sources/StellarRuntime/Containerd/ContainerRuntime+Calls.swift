@@ -4,22 +4,22 @@ import StellarRPCProtobuf
 package import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// For calls that only read containerd's database. It is a local file: a slower containerd hangs.
+    /// The timeout for calls that only read containerd's local database. A slower response means that containerd hangs.
     package static let quickTimeout = Duration.seconds(10)
-    /// For calls that start processes or write file systems, on a busy machine.
+    /// The timeout for calls that start processes or write file systems, with room for a busy node.
     package static let slowTimeout = Duration.seconds(120)
 
-    /// Options of a call in this namespace.
+    /// Returns the options for a call in this namespace.
     ///
-    /// - Parameter timeout: the deadline, from now; nil for none.
+    /// - Parameter timeout: The timeout, or nil for none.
     package func options(timeout: Duration? = ContainerRuntime.quickTimeout) -> RPCCallOptions {
         RPCCallOptions(metadata: ["containerd-namespace": namespace], timeout: timeout)
     }
 
-    /// One unary call in this namespace.
+    /// Makes a unary call in this namespace.
     ///
     /// - Parameters:
-    ///   - thing: what the call is about, for the error text: `container "example.redis.0"`.
+    ///   - thing: The subject of the call for error messages, such as `container "example.redis.0"`.
     /// - Throws: `RPCError` as explained by ``explained(_:about:)``.
     package func call<Request: Message, Response: Message>(
         _ method: RPCMethod,
@@ -35,8 +35,8 @@ extension ContainerRuntime {
         }
     }
 
-    /// The error as a user sees it: it starts with the object of the call, names the socket of an unreachable
-    /// containerd, and says what to do.
+    /// Converts an error to a user-facing one that names the call's subject, or containerd's socket if it is
+    /// unreachable.
     package func explained(_ error: any Error, about thing: String) -> RPCError {
         guard let error = error as? RPCError else { return RPCError(.unknown, "\(thing): \(error)") }
         switch error.code {
@@ -47,8 +47,8 @@ extension ContainerRuntime {
         case .unimplemented:
             return RPCError(
                 .unimplemented,
-                "\(thing): containerd at \(address) lacks a part: \(error.message); 'ctr plugins ls' lists "
-                    + "plugins that did not load; disabled_plugins in containerd's configuration switches plugins off"
+                "\(thing): containerd at \(address) is missing a plugin: \(error.message); "
+                    + "check 'ctr plugins ls' and disabled_plugins in containerd's configuration"
             )
         case .deadlineExceeded,
             .unknown where Self.isDeadline(error):
@@ -60,8 +60,8 @@ extension ContainerRuntime {
         }
     }
 
-    /// Whether a deadline passed. containerd notices it too, a moment before or after this process, and passes a shim's
-    /// error on without its code: as unknown, with Go's text.
+    /// Whether the error is a timeout. containerd may hit the deadline first, and then reports a shim's error with the
+    /// code `unknown` and Go's message.
     static func isDeadline(_ error: RPCError) -> Bool {
         error.code == .deadlineExceeded || error.message.contains("context deadline exceeded")
     }
@@ -70,13 +70,13 @@ extension ContainerRuntime {
         if FileManager.default.fileExists(atPath: address) {
             "containerd at \(address) does not respond: \(reason)"
         } else {
-            "containerd is not running at \(address): the socket does not exist; start containerd, or give its socket "
+            "containerd is not running at \(address): the socket does not exist; start containerd, or set its socket "
                 + "with --containerd-addr"
         }
     }
 }
 
-/// The result of `body`; nil where its object does not exist.
+/// Returns the result of `body`, or nil if it fails with `notFound`.
 func ifPresent<Response>(
     isolation: isolated (any Actor)? = #isolation,
     _ body: () async throws -> Response

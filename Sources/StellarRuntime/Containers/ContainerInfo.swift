@@ -1,18 +1,17 @@
 package import FoundationEssentials
 
-/// A container as containerd has it, with its task.
+/// A containerd container and its task.
 package struct ContainerInfo: Sendable, Hashable {
     /// The container's process.
     package struct Task: Sendable, Hashable {
         /// The state of the process.
         package enum Status: Sendable, Hashable {
-            /// Set up, not started.
+            /// The process has been created but not started.
             case created
-            /// Running.
             case running
-            /// Has exited and waits to be deleted.
+            /// The process has exited and has not been deleted yet.
             case stopped
-            /// Frozen, or about to be.
+            /// The process is paused or pausing.
             case paused
             /// The shim does not respond, or reports a status that is not known here.
             case unknown
@@ -22,10 +21,9 @@ package struct ContainerInfo: Sendable, Hashable {
         package var pid: UInt32
         /// The state of the process.
         package var status: Status
-        /// How the process ended; nil unless ``status`` is ``Status/stopped``.
+        /// The exit status, or nil unless ``status`` is ``Status/stopped``.
         package var exit: ExitStatus?
 
-        /// Makes a task.
         package init(pid: UInt32, status: Status, exit: ExitStatus? = nil) {
             self.pid = pid
             self.status = status
@@ -40,38 +38,34 @@ package struct ContainerInfo: Sendable, Hashable {
         /// The encoded document.
         package var value: [UInt8]
 
-        /// Makes a document.
         package init(typeURL: String, value: [UInt8]) {
             self.typeURL = typeURL
             self.value = value
         }
     }
 
-    /// The container's id.
     package var id: String
-    /// The reference of its image.
+    /// The container's image reference.
     package var image: String
-    /// Its labels.
     package var labels: [String: String]
     /// The OCI runtime specification: type URL ``specificationTypeURL``, JSON.
     package var specification: Document
-    /// The snapshotter of its root file system.
+    /// The snapshotter of the root file system.
     package var snapshotter: String
-    /// The name of its snapshot.
+    /// The key of the container's snapshot.
     package var snapshotKey: String
     /// The containerd runtime, `io.containerd.runc.v2`.
     package var runtime: String
     /// Documents that clients store with it.
     package var extensions: [String: Document]
-    /// When it was made.
+    /// The container's creation time.
     package var created: Date
-    /// Its task; nil when none runs or waits to be deleted.
+    /// The container's task, if it has one. A stopped task stays until it is deleted.
     package var task: Task?
 
     /// The type of ``specification``.
     package static let specificationTypeURL = "types.containerd.io/opencontainers/runtime-spec/1/Spec"
 
-    /// Makes a description.
     package init(
         id: String,
         image: String,

@@ -3,9 +3,10 @@ import StellarRPC
 import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// The containers of the namespace with their tasks, by id.
+    /// Returns the namespace's containers with their tasks, sorted by ID.
     ///
-    /// - Parameter filters: containerd filters, or-ed: `labels."stellar.io/application"=="example"`; none is all.
+    /// - Parameter filters: containerd filters, such as `labels."stellar.io/application"=="example"`. A container must
+    ///   match at least one. An empty list matches all containers.
     /// - Throws: `RPCError`; `invalidArgument` for a filter that containerd cannot parse.
     package func containers(filters: [String] = []) async throws -> [ContainerInfo] {
         var request = ContainerdContainersListContainersRequest()
@@ -20,14 +21,14 @@ extension ContainerRuntime {
         return try await list.containers.map { ContainerInfo($0, task: processes[$0.id]) }.sorted { $0.id < $1.id }
     }
 
-    /// A container with its task; nil if no container has that id.
+    /// Returns a container with its task, or nil if it does not exist.
     package func container(_ id: String) async throws -> ContainerInfo? {
         async let process = taskProcess(id)
         guard let record = try await ifPresent({ try await self.record(id) }) else { return nil }
         return ContainerInfo(record, task: try await process)
     }
 
-    /// Sets labels and extensions of a container, also while it runs. Its other ones stay.
+    /// Sets labels and extensions on a container, which may be running. Others are left unchanged.
     package func update(
         _ id: String,
         labels: [String: String],
@@ -46,9 +47,9 @@ extension ContainerRuntime {
         )
     }
 
-    /// The record of a container.
+    /// Returns a container's containerd record.
     ///
-    /// - Throws: `RPCError`, notFound naming the container.
+    /// - Throws: `RPCError` `notFound` if the container does not exist.
     func record(_ id: String) async throws -> ContainerdContainersContainer {
         var request = ContainerdContainersGetContainerRequest()
         request.id = id

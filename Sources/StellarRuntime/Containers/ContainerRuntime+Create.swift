@@ -7,14 +7,17 @@ import StellarSystem
 import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// Makes a container that ``start(_:log:)`` can start: its snapshot and its record. The image must be pulled and
+    /// Creates a container's snapshot and record, ready for ``start(_:log:)``. The image must already be pulled and
     /// unpacked for the service's snapshotter.
     ///
-    /// Safe to repeat: an existing Stellar container with this id stays as it is. After a crash in the middle,
-    /// repeating completes it and ``delete(_:)`` undoes it.
+    /// Idempotent: an existing Stellar container with this ID is left unchanged. After a crash partway through, call it
+    /// again to finish, or call ``delete(_:)`` to undo it.
     ///
-    /// - Throws: `RPCError`: notFound (image), failedPrecondition (image not unpacked, no such user, no program to run,
-    ///   a capability that the node lacks), alreadyExists (a container with this id that is not Stellar's).
+    /// - Throws: `RPCError`:
+    ///   - `notFound` if the image is missing.
+    ///   - `failedPrecondition` if the image is not unpacked, the user does not exist, there is no command to run, or
+    ///     the node lacks a capability.
+    ///   - `alreadyExists` if a container that Stellar does not manage has this ID.
     package func create(_ specification: ContainerSpecification) async throws {
         let clock = ContinuousClock()
         let begin = clock.now
@@ -43,7 +46,7 @@ extension ContainerRuntime {
         if !ImageUser.needsFiles(service.process, image: image.user), service.additionalGroups.isEmpty {
             user = try specified(specification) { () throws(SpecError) in try ImageUser.resolve(service.process) }
         }
-        // The snapshot comes before the record: a record alone would hide that the snapshot is missing.
+        // Create the snapshot before the record, so that a record always implies a snapshot.
         let mounts = try await snapshot
         let prepared = clock.now
         do {
@@ -83,10 +86,10 @@ extension ContainerRuntime {
         )
     }
 
-    /// On a container with a user namespace: the id of its root on the node.
+    /// The label that holds the host user ID of the container's root user, if the container has a user namespace.
     static let mappingLabel = "stellar.io/userns"
 
-    /// Gives the container's own root its files, and the pipes behind `/dev/stdout`.
+    /// Makes the container's root user the owner of its files and of the pipes behind `/dev/stdout`.
     private func mapUsers(
         of record: inout ContainerdContainersContainer,
         options: inout ContainerdRuncOptions,
@@ -102,22 +105,22 @@ extension ContainerRuntime {
         record.labels[Self.mappingLabel] = "\(mapping.hostID)"
     }
 
-    /// Removes the snapshot of a container that could not be made, unless a container of an earlier create uses it.
+    /// Removes the snapshot of a failed create, unless an existing container uses it.
     private func removeUnrecorded(_ id: String, snapshotter: String) async {
         do {
             _ = try await record(id)
         } catch  where says(error, .notFound) {
             try? await removeSnapshot(id, snapshotter: snapshotter)
         } catch {
-            // Left for `sweep`: containerd is unreachable.
+            // containerd is unreachable, so leave the snapshot for `sweep`.
             logger.debug("snapshot left behind", metadata: ["id": "\(id)", "error": "\(error)"])
         }
     }
 
-    /// containerd's own label: `ctr` follows it too.
+    /// containerd's standard label for the stop signal, which `ctr` also uses.
     static let stopSignalLabel = "io.containerd.image.config.stop-signal"
 
-    /// Writes a record; an existing record of Stellar's stays.
+    /// Creates the record, unless Stellar already has one with this ID.
     private func createRecord(_ record: ContainerdContainersContainer) async throws {
         do {
             try await addRecord(record)
@@ -126,14 +129,15 @@ extension ContainerRuntime {
             guard Self.isOurs(present.labels) else {
                 throw RPCError(
                     .alreadyExists,
-                    "container \"\(record.id)\" exists in containerd's namespace \"\(namespace)\" and is not Stellar's: "
-                        + "choose another name, or delete it with ctr -n \(namespace) containers delete \(record.id)"
+                    "container \"\(record.id)\" exists in containerd's namespace \"\(namespace)\" "
+                        + "and is not managed by Stellar: choose another name, "
+                        + "or delete it with ctr -n \(namespace) containers delete \(record.id)"
                 )
             }
         }
     }
 
-    /// - Throws: `RPCError`, alreadyExists where any container has this id.
+    /// - Throws: `RPCError` `alreadyExists` if any container has this ID.
     func addRecord(_ record: ContainerdContainersContainer) async throws {
         var request = ContainerdContainersCreateContainerRequest()
         request.container = record
@@ -144,7 +148,7 @@ extension ContainerRuntime {
         )
     }
 
-    /// Whether the labels mark a container that Stellar made.
+    /// Whether the labels mark a container that Stellar created.
     static func isOurs(_ labels: [String: String]) -> Bool {
         labels.keys.contains { $0.hasPrefix("stellar.io/") }
     }
@@ -235,7 +239,7 @@ extension ContainerRuntime {
         }
     }
 
-    /// The OCI specification in its stored form. Also prepares the volumes, the files and the sources of bind mounts.
+    /// Returns the encoded OCI spec. Also prepares the volumes, the files and the sources of bind mounts.
     private func encodedSpecification(
         _ specification: ContainerSpecification,
         image: ImageConfiguration,
@@ -255,7 +259,7 @@ extension ContainerRuntime {
                 try HostMounts.run {
                     try self.specified(specification) { () throws(SpecError) in
                         try BindSources.prepare(service.mounts, owner: owner) { path in
-                            // Not every snapshotter shows what the image has.
+                            // Some snapshotters do not allow reading the image's files without a mount.
                             guard let root = LayeredRoot(mounts: mounts) else { return true }
                             return root.isFolder(path)
                         }

@@ -3,8 +3,9 @@ import StellarRPC
 import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// Removes a container: kills its task, then removes the task, the snapshot and the record, in this order: after a
-    /// crash in between, the record still leads to the rest. A missing part is no error.
+    /// Kills a container's task, then removes the task, the snapshot and the record. Idempotent.
+    ///
+    /// The record goes last, so that the other parts can still be found after a crash.
     package func delete(_ id: String) async throws {
         _ = prepared.take(id)
         async let ended: ExitStatus? = stopTask(id, signal: Self.sigkill, grace: .zero)

@@ -4,21 +4,20 @@ import StellarRPC
 import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// Stellar's objects in containerd: containers with a label under `stellar.io/`, and the snapshots made for them.
+    /// Returns the containers that have a `stellar.io/` label, and the snapshots that Stellar created.
     package func owned() async throws -> (containers: [ContainerInfo], snapshots: [OwnedSnapshot]) {
         async let snapshots = ownedSnapshots()
         let containers = try await containers().filter { Self.isOurs($0.labels) }
         return (containers, try await snapshots)
     }
 
-    /// Removes Stellar's containers and snapshots that are not to be kept, and tasks without a container (a user of
-    /// `ctr` can cause these). For the start after a crash: call ``waitForPendingWork()`` first, and create no
-    /// container meanwhile.
+    /// Removes Stellar's leftover containers and snapshots, and tasks without a container (which `ctr` can cause).
     ///
-    /// Objects of other clients in the namespace stay; the log names them once.
+    /// Use this at startup to recover from a crash. Call ``waitForPendingWork()`` first, and do not create containers
+    /// concurrently. Objects that belong to other clients are logged and left alone.
     ///
-    /// - Parameter ids: the containers to keep.
-    /// - Returns: descriptions of the removed objects, for a log.
+    /// - Parameter ids: The containers to keep.
+    /// - Returns: Descriptions of the removed objects, for logging.
     @discardableResult
     package func sweep(keeping ids: Set<String>) async throws -> [String] {
         var removed: [String] = []
@@ -84,13 +83,13 @@ extension ContainerRuntime {
         try await delete(id)
     }
 
-    /// The log names at most this many.
+    /// The maximum number of names in a log message.
     private static let maximumNamed = 20
 
     private func leaveAlone(_ what: String, _ names: [String]) {
         let more = names.count > Self.maximumNamed ? " and \(names.count - Self.maximumNamed) more" : ""
         logger.notice(
-            "leaving \(what) of other clients in containerd's namespace \"\(namespace)\"",
+            "ignoring \(what) that belong to other clients in containerd's namespace \"\(namespace)\"",
             metadata: ["names": "\(names.sorted().prefix(Self.maximumNamed).joined(separator: ", "))\(more)"]
         )
     }

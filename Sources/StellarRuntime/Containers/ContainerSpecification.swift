@@ -1,18 +1,18 @@
 package import StellarCore
 
-/// The container that ``ContainerRuntime/create(_:)`` makes.
+/// The input to ``ContainerRuntime/create(_:)``.
 package struct ContainerSpecification: Sendable, Hashable {
     /// The container's id, and the name of its snapshot. At most 76 characters (containerd).
     package var id: String
     /// The reference of the image, in its full form. It must have been pulled.
     package var image: String
-    /// The program to run, its user, limits, mounts and capabilities.
+    /// The service, which defines the command, user, limits, mounts and capabilities.
     package var service: Service
     /// The host name in the container; at most 64 bytes (Linux).
     package var hostname: String
-    /// The network namespace to join; nil makes a new one with a loopback interface only.
+    /// The network namespace to join, or nil to create one with only a loopback interface.
     package var networkNamespace: String?
-    /// The user namespace that owns it, for a service with `userns`.
+    /// The user namespace that owns ``networkNamespace``, for a service with `userns`.
     package var userNamespace: String?
     /// The file mounted as /etc/hosts; nil leaves the image's. The container can write to this file and the next two,
     /// unless its root file system is read-only.
@@ -33,7 +33,6 @@ package struct ContainerSpecification: Sendable, Hashable {
     /// Documents stored with the container, by key (`stellar.io/extensions/Service`).
     package var extensions: [String: ContainerInfo.Document]
 
-    /// Makes a specification.
     package init(
         id: String,
         image: String,

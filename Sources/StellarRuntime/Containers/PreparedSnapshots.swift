@@ -1,9 +1,9 @@
 import Synchronization
 
-/// The mounts of new snapshots, kept until their task is made: saves the first start a round trip.
+/// Caches the mounts of new snapshots until their task is created, which saves a round trip on the first start.
 final class PreparedSnapshots: Sendable {
     private let mounts = Mutex<[String: [ContainerdMount]]>([:])
-    /// The most entries, for containers that are never started; beyond, the mounts are requested again.
+    /// Bounds the cache in case containers are never started. Uncached mounts are requested again.
     private static let limit = 256
 
     func keep(_ list: [ContainerdMount], for id: String) {

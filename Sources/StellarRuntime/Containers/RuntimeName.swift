@@ -14,12 +14,12 @@ enum RuntimeName {
     /// Whether ``resolve(_:hasLinux:major:)`` depends on the version of containerd.
     static func isLegacy(_ name: String) -> Bool { name == linux || name == runcV1 }
 
-    /// The runtime to use.
+    /// Returns the containerd runtime to use.
     ///
     /// - Parameters:
-    ///   - name: the runtime that the service names; empty for the default.
-    ///   - hasLinux: whether containerd has loaded its runtime v1 plugin.
-    ///   - major: containerd's major version; nil if it is not known.
+    ///   - name: The service's runtime, or empty for the default.
+    ///   - hasLinux: Whether containerd has loaded its runtime v1 plugin.
+    ///   - major: containerd's major version, if known.
     static func resolve(_ name: String, hasLinux: Bool, major: Int?) -> String {
         switch name {
         case "": Service.defaultRuntime
@@ -31,7 +31,7 @@ enum RuntimeName {
 }
 
 extension ContainerRuntime {
-    /// The runtime of this containerd for the one that a service names. Calls containerd only for the old names.
+    /// Maps a service's runtime to one that this containerd supports. Calls containerd only for legacy names.
     func runtimeName(_ wanted: String) async throws -> String {
         guard RuntimeName.isLegacy(wanted) else { return RuntimeName.resolve(wanted, hasLinux: false, major: nil) }
         let name: String

@@ -11,12 +11,13 @@ extension ContainerRuntime {
         RuntimeEvents(runtime: self)
     }
 
-    /// Short, so that a restart of containerd is noticed soon; a try is cheap, as the socket is local.
+    /// The reconnect backoff. It is short, because connecting is cheap and a containerd restart should be noticed
+    /// quickly.
     private static let eventBackoff = (first: Duration.milliseconds(100), last: Duration.seconds(2))
     /// How long to wait for our own marker event before publishing another.
     private static let markerPause = Duration.milliseconds(100)
 
-    /// Subscribes again and again until the task is cancelled.
+    /// Delivers events, resubscribing after errors, until the task is cancelled.
     func deliverEvents(to mailbox: EventMailbox) async {
         var pause = Self.eventBackoff.first
         while !Task.isCancelled {
@@ -34,7 +35,7 @@ extension ContainerRuntime {
         mailbox.close()
     }
 
-    /// One subscription, until the stream breaks.
+    /// Runs one subscription until its stream breaks.
     ///
     /// containerd does not report when a subscription takes effect. So this publishes a marker event until it arrives:
     /// from then on no event is missed, and `resynchronize` is delivered.
@@ -63,7 +64,7 @@ extension ContainerRuntime {
                         isSynchronized = true
                         group.cancelAll()
                         deliver(RuntimeEvent(id: "", kind: .resynchronize, time: envelope.timestamp.date))
-                        // The events come from the containerd that responds now; otherwise the stream ends at once.
+                        // The version is safe to cache: if containerd is replaced, this stream ends.
                         let version = try? await requestVersion()
                         subscribedVersion.withLock { $0 = version }
                     } else if isSynchronized, let event = RuntimeEvent(envelope) {
@@ -87,7 +88,7 @@ extension ContainerRuntime {
 }
 
 extension RuntimeEvent {
-    /// The event in an envelope; nil for a topic without an effect here, and for an undecodable payload.
+    /// Decodes an envelope. Returns nil for an irrelevant topic or a malformed payload.
     init?(_ envelope: ContainerdEventsEnvelope) {
         let bytes = envelope.event.value
         switch envelope.topic {

@@ -34,7 +34,7 @@ final class EventMailbox: Sendable {
         waiting?.resume(returning: event)
     }
 
-    /// The next event; nil when closed, or when the calling task is cancelled. One caller at a time.
+    /// Returns the next event, or nil if the mailbox is closed or the task is cancelled. Allows one caller at a time.
     func next() async -> RuntimeEvent? {
         await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in

@@ -4,9 +4,9 @@ package import FoundationEssentials
 package struct RuntimeEvent: Sendable, Hashable {
     /// The kinds of events.
     package enum Kind: Sendable, Hashable {
-        /// The process started; its id on the node.
+        /// The process started. `pid` is its process ID on the host.
         case started(pid: UInt32)
-        /// The process ended.
+        /// The process exited.
         case exited(ExitStatus)
         /// The kernel killed a process of the container because memory ran out.
         case outOfMemory
@@ -14,19 +14,17 @@ package struct RuntimeEvent: Sendable, Hashable {
         case deleted
         /// The container was deleted.
         case containerDeleted
-        /// The stream was interrupted and continues: events may be missing, so read
-        /// ``ContainerRuntime/containers(filters:)``. The first event of every stream. ``RuntimeEvent/id`` is empty.
+        /// Events may have been missed, so call ``ContainerRuntime/containers(filters:)``. Sent at the start of every
+        /// stream and after each interruption. ``RuntimeEvent/id`` is empty.
         case resynchronize
     }
 
-    /// The container.
+    /// The container's ID.
     package var id: String
-    /// What happened.
     package var kind: Kind
-    /// When, by containerd's clock.
+    /// The time of the event, by containerd's clock.
     package var time: Date
 
-    /// Makes an event.
     package init(id: String, kind: Kind, time: Date) {
         self.id = id
         self.kind = kind

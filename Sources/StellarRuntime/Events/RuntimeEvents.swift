@@ -1,4 +1,4 @@
-/// The events of a ``ContainerRuntime``'s containers, from now on and without end.
+/// An endless sequence of a ``ContainerRuntime``'s container events.
 ///
 /// Begins with ``RuntimeEvent/Kind/resynchronize``: a reader that lists the containers after it misses nothing. The
 /// same event follows each interruption (containerd was down, the reader was too slow). Ends when the reading task is
@@ -8,7 +8,7 @@ package struct RuntimeEvents: AsyncSequence, Sendable {
 
     let runtime: ContainerRuntime
 
-    /// Reads the events; the subscription ends with it.
+    /// An iterator that owns a subscription and cancels it when deallocated.
     package final class AsyncIterator: AsyncIteratorProtocol {
         private let mailbox: EventMailbox
         private let reader: Task<Void, Never>
@@ -16,7 +16,7 @@ package struct RuntimeEvents: AsyncSequence, Sendable {
         init(runtime: ContainerRuntime) {
             let mailbox = EventMailbox()
             self.mailbox = mailbox
-            // An unstructured task: an iterator has no scope; `deinit` cancels the task.
+            // The task is unstructured because an iterator has no scope. `deinit` cancels it.
             reader = Task { await runtime.deliverEvents(to: mailbox) }
         }
 
@@ -30,7 +30,7 @@ package struct RuntimeEvents: AsyncSequence, Sendable {
         }
     }
 
-    /// Subscribes.
+    /// Starts a new subscription.
     package func makeAsyncIterator() -> AsyncIterator {
         AsyncIterator(runtime: runtime)
     }

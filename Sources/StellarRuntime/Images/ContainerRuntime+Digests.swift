@@ -4,9 +4,9 @@ import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
 
-/// Which image a name stands for: a tag moves, a digest does not.
+/// Resolves image tags to digests.
 extension ContainerRuntime {
-    /// How long ``registryDigest(_:options:)`` takes at most, with each server of the registry: a person waits.
+    /// The per-server timeout for ``registryDigest(_:options:)``. It is short, because a user is waiting.
     package static let registryLimit = Duration.seconds(5)
 
     /// The digest that the registry has for a name now, e.g. `sha256:…`.
@@ -31,7 +31,7 @@ extension ContainerRuntime {
         return try session(reference, options, timeouts: timeouts, retry: retry)
     }
 
-    /// The digest of this node's image of that name; of several, the one that came last. Nil without one.
+    /// Returns the digest of the newest local image with this name, or nil if there is none.
     package func localDigest(_ reference: String) async throws -> String? {
         try await imageErrors {
             let name = try ImageReference.parsing(reference).description
@@ -40,10 +40,12 @@ extension ContainerRuntime {
         }
     }
 
-    /// Makes the name of an image with a digest point to that image, where another name of its repository does. The image of
-    /// another repository would become the newest one of the name's tag, for all apps.
+    /// Adds a name for an image that is already present under another name in the same repository.
     ///
-    /// - Returns: nil if no name does.
+    /// Images from other repositories are not adopted, because they would become the newest image of this tag for all
+    /// apps.
+    ///
+    /// - Returns: The image, or nil if the repository has no local image with this digest.
     func adoptImage(_ reference: ImageReference) async throws -> ContainerdImagesImage? {
         func isOfRepository(_ image: ContainerdImagesImage) -> Bool {
             ImageReference(image.name).map { ($0.domain, $0.path) == (reference.domain, reference.path) } ?? false
@@ -66,6 +68,6 @@ extension ContainerRuntime {
 }
 
 extension ContainerdImagesImage {
-    /// Whether it has this name, with or without a digest behind it: an app's images are named `redis:alpine@sha256:…`.
+    /// Whether the image has this name, with or without a digest suffix, as in `redis:alpine@sha256:…`.
     func isNamed(_ name: String) -> Bool { self.name == name || self.name.hasPrefix(name + "@") }
 }

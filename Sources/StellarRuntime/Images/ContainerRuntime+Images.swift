@@ -5,9 +5,9 @@ import StellarRPCProtobuf
 import SwiftProtobuf
 
 extension ContainerRuntime {
-    /// The images of the namespace, by name.
+    /// Returns the namespace's images, sorted by name.
     ///
-    /// - Parameter withSizes: if false, the sizes are 0, which saves reading the manifests.
+    /// - Parameter withSizes: Pass false to skip reading the manifests and report sizes of 0.
     package func images(withSizes: Bool = true) async throws -> [ImageInfo] {
         try await imageErrors {
             var images: [ImageInfo] = []
@@ -18,10 +18,10 @@ extension ContainerRuntime {
         }
     }
 
-    /// Removes an image's name, and its content and snapshots that no other image and no container uses. They are
-    /// removed when this returns.
+    /// Deletes an image. Its content and snapshots are removed before this returns, unless another image or container
+    /// uses them.
     ///
-    /// - Parameter reference: without a digest, all images of that name.
+    /// - Parameter reference: The image's name. Without a digest, it matches all images of that name.
     /// - Throws: `RPCError` (notFound) if the image does not exist.
     package func deleteImage(_ reference: String) async throws {
         try await imageErrors {
@@ -53,10 +53,9 @@ extension ContainerRuntime {
         }
     }
 
-    /// The image, if its content is complete on this node, so that containers need no registry. Unpacks it if this
-    /// snapshotter has not yet.
+    /// Returns the image if all its content is on this node, unpacking it for `snapshotter` if necessary.
     ///
-    /// - Returns: nil if it must be pulled.
+    /// - Returns: The image, or nil if it must be pulled.
     package func hasImage(_ reference: String, snapshotter: String = defaultSnapshotter) async throws -> ImageInfo? {
         try await imageErrors {
             guard let record = try await find(reference), let target = Descriptor(record.target) else { return nil }
@@ -75,9 +74,8 @@ extension ContainerRuntime {
 
     /// The configuration of an image on this node.
     ///
-    /// - Parameter reference: the full reference, as ``ContainerInfo/image`` has it.
-    /// - Throws: `RPCError`: notFound if the image, or a part of it, is not on this node; dataLoss if it is
-    ///   undecodable.
+    /// - Parameter reference: The full reference, as in ``ContainerInfo/image``.
+    /// - Throws: `RPCError` `notFound` if the image is missing or incomplete, or `dataLoss` if it is corrupt.
     package func imageConfiguration(
         _ reference: String,
         platform: Platform = .current
@@ -90,14 +88,14 @@ extension ContainerRuntime {
             guard let image = try await store.image(target, platform: platform, name: reference) else {
                 throw RPCError(
                     .notFound,
-                    "image \"\(reference)\": a part of it is not on this node: pull the image again"
+                    "image \"\(reference)\" is incomplete on this node: pull the image again"
                 )
             }
             return image.configuration
         }
     }
 
-    // MARK: Within the module
+    // MARK: Internal
 
     /// The record of an image's name; nil if it does not exist.
     func imageRecord(_ name: String) async throws -> ContainerdImagesImage? {
@@ -115,7 +113,7 @@ extension ContainerRuntime {
         }
     }
 
-    /// The record of a name with its defaults filled in, or of the name exactly as given.
+    /// Finds an image record by its normalized name or by the name exactly as given.
     private func find(_ reference: String) async throws -> ContainerdImagesImage? {
         let parsed = ImageReference(reference)
         let name = parsed?.description
@@ -132,7 +130,7 @@ extension ContainerRuntime {
 
     func info(_ image: ContainerdImagesImage, platform: Platform) async throws -> ImageInfo {
         guard let target = Descriptor(image.target) else { return ImageInfo(image, size: 0) }
-        // A list also has images that are incomplete or for other platforms.
+        // Listings include images that are incomplete or built for other platforms.
         let stored = try? await ContentStore(runtime: self, lease: nil).image(
             target,
             platform: platform,
@@ -180,7 +178,7 @@ extension ImageReference {
 }
 
 extension Descriptor {
-    /// Nil if containerd's digest has an unknown form.
+    /// Returns nil if the digest is malformed.
     init?(_ descriptor: ContainerdDescriptor) {
         guard let digest = ContentDigest(descriptor.digest) else { return nil }
         self.init(mediaType: descriptor.mediaType, digest: digest, size: descriptor.size)

@@ -8,17 +8,20 @@ extension ContainerRuntime {
     /// containerd's own default.
     package static let defaultSnapshotter = "overlayfs"
 
-    /// Pulls an image from other nodes or its registry and unpacks it, or updates an existing one. Content that containerd has is not
-    /// fetched again; concurrent pulls, also of other processes, share their common content.
+    /// Pulls an image from other nodes or from its registry, and unpacks it.
     ///
-    /// A cancelled or failed pull leaves no partial content.
+    /// Content that containerd already has is not fetched again. Concurrent pulls share common content, even across
+    /// processes. A cancelled or failed pull leaves no partial content.
     ///
     /// - Parameters:
-    ///   - reference: the image's name; missing parts get defaults (`redis` is `docker.io/library/redis:latest`).
-    ///   - progress: called from any thread, often; must return at once.
-    /// - Throws: `RPCError`: `invalidArgument` for an invalid name or configuration file, `notFound` for an image, tag
-    ///   or platform that the registry does not have, `unauthenticated`, `unavailable` for a registry or a containerd
-    ///   that does not respond, `dataLoss` for content that does not match its digest.
+    ///   - reference: The image's name. Missing parts get defaults (`redis` is `docker.io/library/redis:latest`).
+    ///   - progress: Called frequently, from any thread. Must not block.
+    /// - Throws: `RPCError`:
+    ///   - `invalidArgument` for an invalid name or configuration file.
+    ///   - `notFound` if the registry does not have the image, tag or platform.
+    ///   - `unauthenticated` if the registry denies access.
+    ///   - `unavailable` if the registry or containerd is unreachable.
+    ///   - `dataLoss` if content does not match its digest.
     @discardableResult
     package func pull(
         _ reference: String,
@@ -28,7 +31,7 @@ extension ContainerRuntime {
         try await pull(reference, options: options, timeouts: HTTPTimeouts(), retry: RetryPolicy(), progress: progress)
     }
 
-    /// The same, with a shorter retry policy for tests.
+    /// Pulls an image with a custom retry policy, for tests.
     package func pull(
         _ reference: String,
         options: PullOptions,
@@ -97,7 +100,7 @@ extension ContainerRuntime {
             http: http,
             timeouts: timeouts,
             retry: retry,
-            silent: silentServers,
+            silent: unresponsiveMirrors,
             logger: logger
         )
     }

@@ -4,7 +4,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarSystem
 
-// Images that come from a client or go to another node.
+// Receives pushed images, and serves image content to other nodes.
 extension ContainerRuntime {
     /// Stores and unpacks an image that a client pushes, under its name and digest.
     ///

@@ -5,24 +5,24 @@ package enum ContentLabels {
     package static let uncompressed = "containerd.io/uncompressed"
     /// The chain id that a snapshot will have.
     package static let snapshotReference = "containerd.io/snapshot.ref"
-    /// When a lease ends by itself, RFC 3339.
+    /// A lease's expiry time, in RFC 3339 format.
     package static let expiry = "containerd.io/gc.expire"
-    /// The image that a lease of Stellar's was made for; it finds leases after a crash.
+    /// The image that a Stellar lease belongs to. Used to find abandoned leases after a crash.
     package static let pull = "stellar.io/pull"
     /// Marks the images that Stellar brought to the node, which are the only ones that it cleans up.
     package static let managed = "stellar.io/managed"
     /// The longest label that containerd accepts, key and value together.
     package static let maximumLength = 4096
 
-    /// From the configuration to the snapshot of its topmost layer.
+    /// The label that links an image configuration to the snapshot of its top layer.
     package static func snapshot(_ snapshotter: String) -> String { "containerd.io/gc.ref.snapshot.\(snapshotter)" }
 
-    /// From an index to its manifests.
+    /// The labels that link an index to its manifests.
     package static func children(of index: ImageIndex) -> [String: String] {
         numbered("containerd.io/gc.ref.content.m", index.manifests)
     }
 
-    /// From a manifest to its configuration and layers.
+    /// The labels that link a manifest to its configuration and layers.
     package static func children(of manifest: ImageManifest) -> [String: String] {
         var labels = numbered("containerd.io/gc.ref.content.l", manifest.layers)
         labels["containerd.io/gc.ref.content.config"] = manifest.configuration.digest.description
@@ -37,7 +37,7 @@ package enum ContentLabels {
         )
     }
 
-    /// The key for the source of content: it names the registry's host without its port.
+    /// The label that records which repositories content came from. It includes the registry's host without the port.
     package static func source(of registry: String) -> String {
         var host = Substring(registry)
         if let colon = host.lastIndex(of: ":"), host[colon...].dropFirst().allSatisfy(\.isNumber) {
@@ -46,8 +46,8 @@ package enum ContentLabels {
         return "containerd.io/distribution.source.\(host)"
     }
 
-    /// The repositories that content came from, with `repository` added: sorted, unique, separated by commas. Nil if
-    /// nothing changes, or if the label would be too long.
+    /// Adds `repository` to a source label's sorted, comma-separated value. Returns nil if it is already listed or the
+    /// label would be too long.
     package static func sources(_ present: String?, adding repository: String, key: String) -> String? {
         let known = Set((present ?? "").split(separator: ",").map(String.init))
         guard !known.contains(repository) else { return nil }

@@ -1,7 +1,7 @@
 package import FoundationEssentials
 import StellarCore
 
-/// Has the blobs of an image: a registry, another node, or a client that pushes the image.
+/// A source of image blobs: a registry, another node, or a client that pushes the image.
 package protocol ContentSource: Sendable {
     /// Passes a blob's bytes to `sink`, from `offset` to the end. The caller verifies the digest.
     ///

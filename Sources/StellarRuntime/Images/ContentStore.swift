@@ -4,8 +4,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
 
-/// containerd's content store, optionally under a lease: the garbage collector keeps written and found content while
-/// the lease lives.
+/// A client for containerd's content store. An optional lease protects the content it uses from garbage collection.
 struct ContentStore: Sendable {
     let runtime: ContainerRuntime
     var lease: String?
@@ -31,7 +30,7 @@ struct ContentStore: Sendable {
         }
     }
 
-    /// Size and labels; nil if the store does not have the content.
+    /// Returns a blob's size and labels, or nil if it is not in the store.
     func info(_ digest: ContentDigest) async throws -> ContainerdContentInfo? {
         var request = ContainerdContentInfoRequest()
         request.digest = digest.description
@@ -47,7 +46,7 @@ struct ContentStore: Sendable {
         }
     }
 
-    /// All bytes of a small object; nil if the store does not have it.
+    /// Reads a small blob into memory. Returns nil if it is not in the store.
     func read(_ digest: ContentDigest, limit: Int) async throws -> Data? {
         var request = ContainerdContentReadContentRequest()
         request.digest = digest.description
@@ -101,7 +100,7 @@ struct ContentStore: Sendable {
         return present.size
     }
 
-    /// Puts a snapshot under the lease; any client may have made it.
+    /// Adds a snapshot to the lease, regardless of which client created it.
     ///
     /// - Returns: false if there is no lease.
     func hold(snapshot key: ContentDigest, of snapshotter: String) async throws -> Bool {
@@ -119,7 +118,7 @@ struct ContentStore: Sendable {
         return true
     }
 
-    /// Tries of an abort, and the wait before the second; the wait doubles each time, to seven seconds in all.
+    /// The number of abort attempts and the initial backoff, which doubles each time for about seven seconds in total.
     private static let abortTries = 10
     private static let abortPause = Duration.milliseconds(15)
 
@@ -146,7 +145,7 @@ struct ContentStore: Sendable {
                 let isOver = says(error, .unavailable) || says(error, .deadlineExceeded) || attempt == Self.abortTries
                 if isOver {
                     runtime.logger.warning(
-                        "cannot remove unfinished content; it goes with its lease",
+                        "cannot remove unfinished content; it will be removed with its lease",
                         metadata: ["reason": "\(error)"]
                     )
                     return

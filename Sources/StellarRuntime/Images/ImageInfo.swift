@@ -7,11 +7,12 @@ package struct ImageInfo: Sendable, Hashable {
     /// The digest of the manifest or index that the name points to.
     package var digest: String
     package var mediaType: String
-    /// Bytes of manifest, configuration and compressed layers for this machine's platform; 0 if it has none for it.
+    /// The total size in bytes of the manifest, configuration and compressed layers for this node's platform, or 0 if
+    /// the image has no such variant.
     package var size: Int64
-    /// When the name was first pulled on this node.
+    /// The time this name was first pulled on this node.
     package var created: Date?
-    /// When the name last got another digest.
+    /// The time this name's digest last changed.
     package var updated: Date?
     package var labels: [String: String]
 

@@ -3,8 +3,7 @@ import StellarRPC
 import StellarRPCProtobuf
 import StellarSystem
 
-/// Writes one object into the content store: as a stream that resumes where an earlier write stopped. containerd
-/// computes the digest and rejects content that does not match its name.
+/// Streams one blob into the content store, resuming any earlier partial write. containerd verifies the digest.
 struct Ingest: Sendable {
     enum Outcome: Sendable, Hashable {
         /// The store had it already.
@@ -12,13 +11,13 @@ struct Ingest: Sendable {
         case written
     }
 
-    /// Passes the bytes from an offset on to a sink, in order.
+    /// A function that passes the blob's bytes to `sink` in order, starting at `offset`.
     typealias Source = (_ offset: Int64, _ sink: (Data) async throws -> Void) async throws -> Void
 
     let store: ContentStore
     let descriptor: Descriptor
-    /// The name of the write, `layer-sha256:…`, as containerd's own clients name it, so that concurrent writes of one
-    /// object wait for each other.
+    /// The write's reference, such as `layer-sha256:…`. It matches containerd's own clients, so that concurrent writes
+    /// of the same blob wait for each other.
     let reference: String
     let labels: [String: String]
     /// For messages: `layer … of image …`.
@@ -41,8 +40,8 @@ struct Ingest: Sendable {
 
     /// Writes the bytes of `source`. A failure leaves no partial content, unless ``isResumable`` applies.
     ///
-    /// Writes of one object by this process take turns before they reach containerd, so that the end of one does not
-    /// disturb another.
+    /// Writes of the same blob from this process are serialized before they reach containerd, so that one write's
+    /// cleanup cannot disturb another.
     ///
     /// - Parameters:
     ///   - waiting: called when another pull writes the same object.
@@ -90,7 +89,7 @@ struct Ingest: Sendable {
         case locked
         /// The partial file does not exist any more.
         case lost(RPCError)
-        /// The partial content that was resumed is wrong.
+        /// The resumed partial content is corrupt.
         case spoilt(ImageError)
     }
 
@@ -178,7 +177,7 @@ struct Ingest: Sendable {
         return .written
     }
 
-    /// containerd's "unexpected commit digest A, expected B: …", in this project's form.
+    /// Rewrites containerd's "unexpected commit digest A, expected B: …" as "expected B, got A".
     static func mismatch(_ message: String) -> String {
         let digests = message.split { " ,".contains($0) }.compactMap { word in
             ContentDigest(word.hasSuffix(":") ? word.dropLast() : word)
@@ -209,7 +208,7 @@ struct Ingest: Sendable {
                 throw ImageError(
                     .unavailable,
                     "\(name): another client holds '\(reference)' in containerd and has made no progress for "
-                        + "\(Self.stuckAfter); end it, or restart containerd"
+                        + "\(Self.stuckAfter); stop that client, or restart containerd"
                 )
             }
             polls += 1

@@ -1,18 +1,18 @@
 import Synchronization
 
-/// Decides which of the concurrently downloading layers may pass its bytes on.
+/// Prioritizes lower layers among concurrent downloads.
 ///
-/// Layers are unpacked from the bottom up. If they shared a fast network evenly, all would finish at the same time, and
-/// unpacking could not begin before. So a layer passes bytes on only while every layer below it waits for the network:
-/// on a slow network all layers use it; on a fast one they arrive one after the other, and each is unpacked while the
-/// next one arrives.
+/// Layers are unpacked from the bottom up. If downloads shared the bandwidth evenly, they would all finish together and
+/// delay unpacking. A layer therefore delivers bytes only while every lower layer is waiting for the network. On a slow
+/// network all layers download at once. On a fast one they arrive in order, and each is unpacked while the next
+/// downloads.
 final class LayerOrder: Sendable {
     private struct State {
         /// Layers that have bytes ready.
         var busy: Set<Int> = []
         var waiting: [Int: CheckedContinuation<Void, any Error>] = [:]
 
-        /// Whether it is the turn of `layer`; if so, marks it busy.
+        /// Marks `layer` busy and returns true, unless a lower layer is busy.
         mutating func take(_ layer: Int) -> Bool {
             guard !busy.contains(where: { $0 < layer }) else { return false }
             busy.insert(layer)
@@ -22,7 +22,7 @@ final class LayerOrder: Sendable {
 
     private let state = Mutex(State())
 
-    /// Returns when no lower layer has bytes ready. Each layer is one task.
+    /// Waits until no lower layer has bytes ready. Only one task may wait for each layer.
     ///
     /// - Throws: CancellationError.
     func turn(of layer: Int) async throws {
@@ -43,7 +43,7 @@ final class LayerOrder: Sendable {
         }
     }
 
-    /// Marks that `layer` waits for the network or has ended, so that others may continue.
+    /// Marks `layer` as finished or waiting for the network, so that higher layers can continue.
     func rest(_ layer: Int) {
         let next = state.withLock { state -> [CheckedContinuation<Void, any Error>] in
             guard state.busy.remove(layer) != nil else { return [] }

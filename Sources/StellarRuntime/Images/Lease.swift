@@ -6,11 +6,11 @@ import StellarSystem
 import SwiftProtobuf
 import Synchronization
 
-/// Leases, which keep the garbage collector from an image while it is pulled (containerd, docs/garbage-collection.md).
+/// Leases protect an image from garbage collection during a pull (containerd, docs/garbage-collection.md).
 extension ContainerRuntime {
-    /// A lease expires after this long: longer than the slowest pull.
+    /// The lease lifetime in seconds, chosen to outlast the slowest pull.
     static let leaseLifetime = 24.0 * 3600
-    /// For a deletion that also collects garbage: it walks all objects of containerd.
+    /// The timeout for a deletion with garbage collection, which scans all of containerd's objects.
     private static let collectTimeout = Duration.seconds(60)
 
     /// Runs `body` under a lease and always deletes the lease; after a failure the garbage collector removes partial
@@ -56,8 +56,8 @@ extension ContainerRuntime {
         }
     }
 
-    /// Completes even if the task is cancelled: otherwise containerd could make the lease after its deletion, and it
-    /// would stay.
+    /// Creates a lease, ignoring cancellation. Otherwise the creation could arrive after the deletion and leak the
+    /// lease.
     private func createLease(_ request: ContainerdLeasesCreateRequest, for reference: String) async throws {
         let outcome: Result<Void, any Error> = await shielded {
             do {
@@ -94,10 +94,12 @@ extension ContainerRuntime {
         }
     }
 
-    /// Deletes the leases of pulls that a crash ended, with their partial content. For the start of a daemon: running
-    /// pulls of this ``ContainerRuntime`` keep their leases; those of another process in the same namespace do not.
+    /// Deletes the leases and partial content of pulls that were interrupted by a crash.
     ///
-    /// - Returns: the leases deleted.
+    /// Call this at daemon startup. It spares this ``ContainerRuntime``'s active pulls, but not those of other
+    /// processes in the same namespace.
+    ///
+    /// - Returns: The deleted leases.
     @discardableResult
     package func removeAbandonedLeases() async throws -> [String] {
         var request = ContainerdLeasesListRequest()

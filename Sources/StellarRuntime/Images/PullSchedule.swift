@@ -1,7 +1,7 @@
 /// Decides when each layer is fetched and unpacked.
 ///
-/// A pure machine. Several layers download at a time, in order. Each is unpacked once it is complete and the layer
-/// below is unpacked, while others download.
+/// This is a pure state machine. Several layers download at a time, in order. A layer is unpacked as soon as it is
+/// downloaded and the layer below it is unpacked.
 package struct PullSchedule: Sendable {
     package enum Event: Sendable, Hashable {
         case downloaded(Int)
@@ -13,7 +13,7 @@ package struct PullSchedule: Sendable {
         case unpack(Int)
     }
 
-    /// Concurrent downloads; containerd's own clients do three.
+    /// The number of concurrent downloads, the same as in containerd's own clients.
     package static let parallelDownloads = 3
 
     private let count: Int

@@ -40,10 +40,10 @@ package struct PullProgress: Sendable, Hashable {
         case unanswered = "waiting for the registry"
         /// The name's digest is known.
         case resolved
-        /// It waits for its turn, or another pull fetches it.
+        /// The part is queued, or another pull is fetching it.
         case waiting
         case downloading
-        /// It exists already; nothing is fetched.
+        /// The part is already on this node.
         case exists
         case downloaded
         case unpacking
@@ -59,7 +59,7 @@ package struct PullProgress: Sendable, Hashable {
     package var state: State
     /// Bytes fetched so far.
     package var offset: Int64
-    /// Bytes in all; 0 until known.
+    /// The total size in bytes, or 0 if it is not known yet.
     package var total: Int64
 
     package init(reference: String, digest: String, kind: Kind, state: State, offset: Int64 = 0, total: Int64 = 0) {

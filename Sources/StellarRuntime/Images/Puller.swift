@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarCore
 import StellarRPC
 
-/// One pull, from the resolved name to the unpacked image, under one lease of containerd.
+/// Performs one pull under a containerd lease, from the resolved name to the unpacked image.
 struct Puller: Sendable {
     let store: ContentStore
     let reference: ImageReference
@@ -75,7 +75,7 @@ struct Puller: Sendable {
             throw ImageError(
                 .corrupt,
                 "image \(name) is corrupt: the manifest has \(manifest.layers.count) layers, "
-                    + "the configuration \(configuration.diffIDs.count)"
+                    + "but the configuration has \(configuration.diffIDs.count)"
             )
         }
         guard options.platforms.contains(where: { $0.rank(of: configuration.platform) != nil }) else {
@@ -104,7 +104,7 @@ struct Puller: Sendable {
 
     /// Brings a blob into the content store and under the lease, unless it is there already.
     ///
-    /// - Parameter number: the blob's place in `order`.
+    /// - Parameter number: The blob's index in `order`.
     private func fetch(
         _ descriptor: Descriptor,
         _ kind: PullProgress.Kind,
@@ -144,7 +144,7 @@ struct Puller: Sendable {
         var hasher: ContentHasher? = ContentHasher(descriptor.digest.algorithm)
         try await source.read(descriptor, from: 0, idle: {}) { hasher?.update($0) }
         guard hasher.take()?.finish() == descriptor.digest else {
-            throw ImageError(.corrupt, "blob \(descriptor.digest) of image \(name) is corrupt: it has another digest")
+            throw ImageError(.corrupt, "blob \(descriptor.digest) of image \(name) is corrupt: digest mismatch")
         }
     }
 
@@ -160,14 +160,14 @@ struct Puller: Sendable {
         )
     }
 
-    /// Uses content that the store has already, after a check of its size.
+    /// Reuses a blob that is already in the store, after checking its size.
     private func take(_ descriptor: Descriptor, _ kind: PullProgress.Kind) async throws {
         let digest = descriptor.digest
         let size = try await store.addSource(registry: reference.domain, repository: reference.path, to: digest)
         guard let size, size != descriptor.size else { return }
         throw ImageError(
             .corrupt,
-            "\(kind.rawValue) \(digest) of image \(name) is corrupt: expected \(descriptor.size) bytes, it has \(size)"
+            "\(kind.rawValue) \(digest) of image \(name) is corrupt: expected \(descriptor.size) bytes, got \(size)"
         )
     }
 

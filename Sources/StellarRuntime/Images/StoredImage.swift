@@ -46,7 +46,7 @@ extension ContentStore {
         let limit = Int(ManifestDocument.maximumConfigurationSize)
         guard let bytes = try await read(found.manifest.configuration.digest, limit: limit) else { return nil }
         let configuration = try ImageConfiguration(parsing: bytes, name: name)
-        // A manifest without an index can be for any machine.
+        // No index selected this manifest, so check its platform.
         guard platform.rank(of: configuration.platform) != nil else {
             throw ImageIndex.noVariant(name, for: platform, among: "\(configuration.platform)")
         }
@@ -77,12 +77,12 @@ extension ContentStore {
 }
 
 extension ImageIndex {
-    /// An image, an index of images, an index of indexes, as an import of an archive makes. A deeper index is a loop or
-    /// an attack.
+    /// The maximum nesting. Importing an archive can produce an index of indexes; anything deeper is a loop or an
+    /// attack.
     static let maximumDepth = 3
 
     static func tooDeep(_ name: String) -> ImageError {
-        ImageError(.unsupported, "image \(name) is an index of indexes, more than \(maximumDepth) deep")
+        ImageError(.unsupported, "image \(name) has indexes nested more than \(maximumDepth) levels deep")
     }
 
     /// The image for `platform`.

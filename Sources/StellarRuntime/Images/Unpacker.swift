@@ -12,11 +12,11 @@ struct Unpacker: Sendable {
     /// The image's full name, for messages.
     let name: String
 
-    /// Tries, as other clients may make the same snapshot at the same time.
+    /// The number of attempts. Other clients may be creating the same snapshot concurrently.
     private static let attempts = 5
 
-    /// Whether the snapshotter has the committed snapshot `key`. From then on the lease holds it: another pull may have
-    /// made it, and removes it when that pull fails.
+    /// Whether the committed snapshot `key` exists. If so, adds it to the lease, because the pull that created it could
+    /// still fail and remove it.
     func has(_ key: ContentDigest) async throws -> Bool {
         guard try await isThere(key) else { return false }
         guard try await store.hold(snapshot: key, of: snapshotter) else { return true }
@@ -70,7 +70,7 @@ struct Unpacker: Sendable {
             }
             throw ImageError(
                 .unavailable,
-                "layer \(layer.digest) of image \(name): another client keeps making and removing its snapshot"
+                "layer \(layer.digest) of image \(name): another client keeps creating and removing its snapshot"
             )
         }
     }
@@ -114,7 +114,7 @@ struct Unpacker: Sendable {
             guard applied == diffID.description else {
                 throw ImageError(
                     .corrupt,
-                    "\(thing) is corrupt: the configuration says it unpacks to \(diffID), it is \(applied)"
+                    "\(thing) is corrupt: expected diff ID \(diffID), got \(applied)"
                 )
             }
             try await store.setLabels([ContentLabels.uncompressed: diffID.description], on: layer.digest)
@@ -134,7 +134,7 @@ struct Unpacker: Sendable {
             return true
         } catch {
             await shielded { await remove(key) }
-            // Another client made it first; its snapshot is the same.
+            // Another client committed an identical snapshot first.
             if says(error, .alreadyExists) { return false }
             throw error
         }
@@ -169,7 +169,7 @@ struct Unpacker: Sendable {
         } catch  where says(error, .notFound) {
         } catch {
             store.runtime.logger.warning(
-                "cannot remove a snapshot; it goes with its lease",
+                "cannot remove a snapshot; it will be removed with its lease",
                 metadata: ["reason": "\(error)"]
             )
         }

@@ -1,9 +1,9 @@
 /// One scheme that a server offers in `WWW-Authenticate` (RFC 9110, section 11.6.1; for `Bearer` with realm, service
 /// and scope see the distribution project's token specification).
 package struct AuthChallenge: Sendable, Hashable {
-    /// In lower case: `bearer`, `basic`.
+    /// The lowercased scheme, such as `bearer` or `basic`.
     package var scheme: String
-    /// Names in lower case.
+    /// The parameters, with lowercased names.
     package var parameters: [String: String] = [:]
 
     package init(scheme: String, parameters: [String: String] = [:]) {
@@ -11,7 +11,7 @@ package struct AuthChallenge: Sendable, Hashable {
         self.parameters = parameters
     }
 
-    /// Parses a header's value, which may hold several challenges; ends the list at a malformed one.
+    /// Parses the challenges in a header value, stopping at the first malformed one.
     package static func parse(_ header: String) -> [AuthChallenge] {
         var scanner = Scanner(bytes: Array(header.utf8))
         var challenges: [AuthChallenge] = []

@@ -27,8 +27,8 @@ package struct ContentDigest: Sendable, Hashable, CustomStringConvertible {
     /// The digest in text form: `sha256:…`.
     package var description: String { "\(algorithm.rawValue):\(hexadecimal)" }
 
-    /// Parses `algorithm:hex`; nil where the algorithm is unknown, the length is wrong or a digit is not lower-case
-    /// hexadecimal.
+    /// Parses `algorithm:hex`. Returns nil for an unknown algorithm, a wrong length or anything but lowercase
+    /// hexadecimal digits.
     package init?(_ text: some StringProtocol) {
         guard let colon = text.firstIndex(of: ":"), let algorithm = Algorithm(rawValue: String(text[..<colon])) else {
             return nil
@@ -61,7 +61,7 @@ extension ContentDigest: Codable {
         guard let digest = ContentDigest(text) else {
             throw DecodingError.dataCorruptedError(
                 in: container,
-                debugDescription: "'\(text)' is not a digest (sha256: and 64 hexadecimal digits)"
+                debugDescription: "invalid digest '\(text)': expected sha256: followed by 64 hexadecimal digits"
             )
         }
         self = digest

@@ -2,22 +2,22 @@ import FoundationEssentials
 import Glibc
 import StellarSystem
 
-/// A program `docker-credential-NAME`, which keeps the credentials of registries outside of docker's `config.json`
-/// (docker-credential-helpers, "Development": `get` reads the server's address from standard input and prints JSON).
+/// A `docker-credential-NAME` helper, which stores registry credentials outside Docker's `config.json`.
 ///
-/// It runs as a child in its own process group, which is killed at the time limit: a helper that prompts its user would
-/// never end, as a daemon has no terminal.
+/// Its `get` command reads the server's address from standard input and prints JSON (docker-credential-helpers,
+/// "Development"). The helper runs in its own process group, which is killed on timeout, because a helper that prompts
+/// for input would hang without a terminal.
 package struct CredentialHelper: Sendable, Hashable {
     /// Helpers that request a token from a cloud take a second or two.
     package static let standardTimeLimit = Duration.seconds(30)
     /// A response is three strings; the longest tokens have some kilobytes.
     package static let outputLimit = 256 << 10
-    /// The most bytes of a helper's output in a message.
+    /// The maximum number of bytes of the helper's output to quote in an error.
     private static let quotedBytes = 256
     /// The user name under which a helper hands out a refresh token.
     private static let tokenUser = "<token>"
 
-    /// The part of the program's name after `docker-credential-`.
+    /// The suffix after `docker-credential-` in the binary's name.
     package let name: String
     /// The configuration file that names it, for messages.
     package let file: String
@@ -29,7 +29,7 @@ package struct CredentialHelper: Sendable, Hashable {
 
     package var program: String { "docker-credential-\(name)" }
 
-    /// Why a helper failed: a sentence that names it.
+    /// A helper failure, with a message that names the helper.
     package struct Failure: Error, Sendable, Hashable {
         package let message: String
     }
@@ -37,8 +37,8 @@ package struct CredentialHelper: Sendable, Hashable {
     /// Runs the helper to get the credentials for `server`.
     ///
     /// - Parameters:
-    ///   - server: the address as docker saves it: a host, `https://index.docker.io/v1/` for Docker Hub.
-    ///   - environment: the helper gets it without `STELLAR_*`; `PATH` lists the folders to search for it.
+    ///   - server: The address as Docker saves it: a host, or `https://index.docker.io/v1/` for Docker Hub.
+    ///   - environment: The helper's environment, minus `STELLAR_*` variables. Its `PATH` is used to find the helper.
     /// - Returns: `.none` if the helper has no credentials for the server.
     /// - Throws: ``Failure``; CancellationError.
     package func credentials(
@@ -50,7 +50,7 @@ package struct CredentialHelper: Sendable, Hashable {
         let run = ProgramRun(
             path: path,
             arguments: ["get"],
-            // The daemon's own variables can have a token or a key.
+            // The daemon's variables may contain tokens or keys.
             environment: environment.filter { !$0.key.hasPrefix("STELLAR_") },
             input: Array(server.utf8),
             outputLimit: Self.outputLimit,
@@ -72,7 +72,7 @@ package struct CredentialHelper: Sendable, Hashable {
                 case .exited(let code): "failed with status \(code)"
                 case .signalled(let signal): "was killed by signal \(signal)"
                 }
-            throw failure("\(how) and said \(Self.quoted(output + errors))")
+            throw failure("\(how) and printed \(Self.quoted(output + errors))")
         }
     }
 
@@ -97,7 +97,7 @@ package struct CredentialHelper: Sendable, Hashable {
     }
 
     private func failure(_ what: String) -> Failure {
-        Failure(message: "the credential helper '\(program)', which \(file) names, \(what)")
+        Failure(message: "the credential helper '\(program)' (configured in \(file)) \(what)")
     }
 
     private static func quoted(_ bytes: [UInt8]) -> String {
@@ -107,7 +107,7 @@ package struct CredentialHelper: Sendable, Hashable {
         return "\"\(words.split(separator: " ").joined(separator: " "))\"" + (bytes.count > quotedBytes ? "…" : "")
     }
 
-    // MARK: The program
+    // MARK: Finding the binary
 
     private func executable(_ folders: String) throws(Failure) -> String {
         let characters = Set("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.")
@@ -116,7 +116,7 @@ package struct CredentialHelper: Sendable, Hashable {
         }
         if let path = ProgramSearch.path(of: program, in: folders) { return path }
         throw failure(
-            "is not in the PATH of the daemon (\(folders)); install it there, or put the credentials under 'auths'"
+            "is not in the daemon's PATH (\(folders)); install it there, or put the credentials under 'auths'"
         )
     }
 }

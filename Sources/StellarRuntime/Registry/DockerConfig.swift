@@ -4,7 +4,7 @@ package import FoundationEssentials
 package enum Credentials: Sendable, Hashable {
     case none
     case basic(user: String, password: String)
-    /// A refresh token, from which the registry's token server makes access tokens.
+    /// A refresh token, which the registry's token server exchanges for access tokens.
     case identityToken(String)
     /// An access token, sent as it is.
     case registryToken(String)

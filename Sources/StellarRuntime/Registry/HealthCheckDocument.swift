@@ -4,14 +4,14 @@ import StellarCore
 struct HealthCheckDocument: Decodable {
     /// `["CMD", PROGRAM, …]`, `["CMD-SHELL", LINE]` or `["NONE"]`.
     var Test: [String]?
-    /// Nanoseconds, as all times here; 0 is the default.
+    /// The interval in nanoseconds, like all durations here. 0 means the default.
     var Interval: Int64?
     var Timeout: Int64?
     var StartPeriod: Int64?
     var StartInterval: Int64?
     var Retries: Int?
 
-    /// Nil for none.
+    /// The health check, or nil if the image has none.
     var check: HealthCheck? {
         let words = Array((Test ?? []).dropFirst())
         let command: [String]
@@ -31,10 +31,10 @@ struct HealthCheckDocument: Decodable {
         )
     }
 
-    /// Docker's: images are built with it in mind.
+    /// Docker's default, which image authors expect.
     private static let defaultTimeout = Duration.seconds(30)
 
-    /// Within what an app file may say.
+    /// Converts nanoseconds to a duration in the range that an app file allows.
     private static func time(_ nanoseconds: Int64?) -> Duration? {
         guard let nanoseconds, nanoseconds > 0 else { return nil }
         return min(max(.nanoseconds(nanoseconds), .milliseconds(100)), .seconds(86_400))

@@ -10,8 +10,8 @@ import StellarCore
 ///       [host."https://mirror.example:5000".header]
 ///         x-team = "web"
 ///
-/// The whole file is checked before it is used. An unknown key, as of a newer containerd, is ignored, and ``warnings`` names
-/// file and line.
+/// The whole file is validated before use. Unknown keys, such as those of a newer containerd, are ignored and reported
+/// in ``warnings``.
 package struct HostsFile: Sendable, Hashable {
     /// The requests that a host may serve.
     package struct Capabilities: OptionSet, Sendable, Hashable {
@@ -30,14 +30,14 @@ package struct HostsFile: Sendable, Hashable {
     }
 
     package struct Host: Sendable, Hashable {
-        /// As written: with or without a scheme.
+        /// The address as written, with or without a scheme.
         package var address: String
         package var capabilities: Capabilities = .all
         package var authorities: [String] = []
         package var clients: [ClientCertificate] = []
         package var skipVerify = false
         package var overridePath = false
-        /// How long to wait for a connection; nil is up to the client.
+        /// The connect timeout, or nil for the client's default.
         package var dialTimeout: Duration?
         package var headers: [Header] = []
     }
@@ -51,7 +51,7 @@ package struct HostsFile: Sendable, Hashable {
     package private(set) var hosts: [Host] = []
     /// The registry itself; nil if the file does not name one.
     package private(set) var server: Host?
-    /// What is ignored, `path:line: …`.
+    /// Warnings about ignored settings, in the form `path:line: …`.
     package private(set) var warnings: [String] = []
 
     package init(hosts: [Host] = [], server: Host?) {
@@ -60,9 +60,9 @@ package struct HostsFile: Sendable, Hashable {
     }
 
     /// - Parameters:
-    ///   - text: the file's contents.
-    ///   - file: its path: for messages; its folder is the base of relative certificate paths.
-    /// - Throws: ``ImageError`` (invalid), `path:line: what is wrong`.
+    ///   - text: The file's contents.
+    ///   - file: The file's path, used in messages and to resolve relative certificate paths.
+    /// - Throws: ``ImageError`` (invalid) in the form `path:line: message`.
     package init(parsing text: String, file: String) throws(ImageError) {
         var reader = Reader(file: file)
         let document: TOMLSubset
@@ -123,21 +123,21 @@ package struct HostsFile: Sendable, Hashable {
                 text.contains("://") ? text.split(separator: "://", maxSplits: 1).last.map(String.init) ?? "" : text
             let scheme = text.contains("://") ? text.prefix { $0 != ":" } : "https"
             guard !bare.isEmpty, !bare.contains(" "), scheme == "https" || scheme == "http" else {
-                throw failure(line, "'\(text)' is not a registry address (https://host[:port][/path])")
+                throw failure(line, "invalid registry address '\(text)': use https://host[:port][/path]")
             }
             return text
         }
 
         func string(_ entry: TOMLSubset.Entry) throws(ImageError) -> String {
             guard case .string(let text) = entry.value else {
-                throw failure(entry.line, "'\(entry.key)' is \(entry.value.kind), not a string")
+                throw failure(entry.line, "'\(entry.key)' must be a string, not \(entry.value.kind)")
             }
             return text
         }
 
         func boolean(_ entry: TOMLSubset.Entry) throws(ImageError) -> Bool {
             guard case .boolean(let value) = entry.value else {
-                throw failure(entry.line, "'\(entry.key)' is \(entry.value.kind), not true or false")
+                throw failure(entry.line, "'\(entry.key)' must be true or false, not \(entry.value.kind)")
             }
             return value
         }
@@ -150,13 +150,13 @@ package struct HostsFile: Sendable, Hashable {
                 var texts: [String] = []
                 for value in values {
                     guard case .string(let text) = value else {
-                        throw failure(entry.line, "'\(entry.key)' holds \(value.kind), not only strings")
+                        throw failure(entry.line, "'\(entry.key)' must contain only strings, not \(value.kind)")
                     }
                     texts.append(text)
                 }
                 return texts
             default:
-                throw failure(entry.line, "'\(entry.key)' is \(entry.value.kind), not a string or an array of them")
+                throw failure(entry.line, "'\(entry.key)' must be a string or string array, not \(entry.value.kind)")
             }
         }
 
@@ -179,7 +179,7 @@ package struct HostsFile: Sendable, Hashable {
                 }
             case "header":
                 guard case .table(let entries) = entry.value else {
-                    throw failure(entry.line, "'header' is \(entry.value.kind), not a table")
+                    throw failure(entry.line, "'header' must be a table, not \(entry.value.kind)")
                 }
                 host.headers += try headers(entries)
             case "ca": host.authorities = try strings(entry).map(path)
@@ -188,7 +188,7 @@ package struct HostsFile: Sendable, Hashable {
             case "override_path": host.overridePath = try boolean(entry)
             case "dial_timeout":
                 guard let limit = GoDuration.parse(try string(entry)), limit > .zero else {
-                    throw failure(entry.line, "'dial_timeout' is not a duration such as \"3s\"")
+                    throw failure(entry.line, "'dial_timeout' must be a duration such as \"3s\"")
                 }
                 host.dialTimeout = limit
             default: ignore(entry.line, "'\(entry.key)'")
@@ -207,20 +207,20 @@ package struct HostsFile: Sendable, Hashable {
                     clients.append(ClientCertificate(certificate: path(file), key: nil))
                 case .array(let pair):
                     guard case .string(let certificate)? = pair.first, pair.count <= 2 else {
-                        throw failure(entry.line, "'client' holds an array that is not [certificate, key]")
+                        throw failure(entry.line, "an array in 'client' must be [certificate, key]")
                     }
                     guard pair.count == 2 else {
                         clients.append(ClientCertificate(certificate: path(certificate), key: nil))
                         continue
                     }
                     guard case .string(let key) = pair[1] else {
-                        throw failure(entry.line, "'client' holds an array that is not [certificate, key]")
+                        throw failure(entry.line, "an array in 'client' must be [certificate, key]")
                     }
                     clients.append(
                         ClientCertificate(certificate: path(certificate), key: key.isEmpty ? nil : path(key))
                     )
                 default:
-                    throw failure(entry.line, "'client' holds \(value.kind), not file names")
+                    throw failure(entry.line, "'client' must contain file names, not \(value.kind)")
                 }
             }
             return clients
@@ -232,7 +232,7 @@ package struct HostsFile: Sendable, Hashable {
                 for value in try strings(entry) {
                     guard !value.contains(where: \.isNewline), !entry.key.contains(where: { " :\r\n".contains($0) })
                     else {
-                        throw failure(entry.line, "'\(entry.key)' is not an HTTP header")
+                        throw failure(entry.line, "invalid HTTP header '\(entry.key)'")
                     }
                     headers.append(Header(name: entry.key, value: value))
                 }

@@ -9,23 +9,23 @@ package struct ImageConfiguration: Sendable, Hashable {
     package var user: String
     /// Environment, each entry `NAME=value`.
     package var environment: [String]
-    /// The program and its first arguments.
+    /// The command and its leading arguments.
     package var entrypoint: [String]
-    /// Arguments to the entrypoint; the program itself if there is no entrypoint.
+    /// The arguments to the entrypoint, or the whole command if there is no entrypoint.
     package var command: [String]
     /// The working directory of the process; empty for `/`.
     package var workingDirectory: String
     /// The signal to stop the process (`SIGQUIT`, `SIGRTMIN+3`, `15`); nil for SIGTERM.
     package var stopSignal: String?
-    /// How to check whether a container works (`HEALTHCHECK` of a Dockerfile); nil for none.
+    /// The image's health check (`HEALTHCHECK` in a Dockerfile), if any.
     package var healthCheck: HealthCheck?
-    /// Folders that the image declares as volumes.
+    /// The directories that the image declares as volumes.
     package var volumes: [String]
     /// Ports the process listens on, `6379/tcp`.
     package var exposedPorts: [String]
     /// The builder's labels.
     package var labels: [String: String]
-    /// When the image was built.
+    /// The image's build time.
     package var created: Date?
     /// The digests of the uncompressed layers, bottom first.
     package var diffIDs: [ContentDigest]

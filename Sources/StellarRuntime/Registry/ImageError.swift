@@ -9,13 +9,13 @@ package struct ImageError: Error, Sendable, Hashable, CustomStringConvertible {
         case invalid
         /// The registry does not have the image, tag or layer, or none for this platform.
         case notFound
-        /// The registry requires credentials, or other ones.
+        /// The credentials are missing or were rejected.
         case unauthorized
         /// The registry or the network does not respond; a retry may help.
         case unavailable
         /// The content does not match its digest.
         case corrupt
-        /// The image has a kind that this node does not run.
+        /// The image's format is not supported.
         case unsupported
         /// The image exceeds a limit.
         case tooLarge

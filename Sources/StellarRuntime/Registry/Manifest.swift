@@ -58,11 +58,11 @@ package enum ManifestDocument: Sendable, Hashable {
     /// The largest manifest or index: 4 MiB, as registries themselves refuse larger ones (OCI distribution
     /// specification, "Pushing Manifests").
     package static let maximumSize = 4 << 20
-    /// The most layers of an image. overlayfs stacks at most 500 lower directories; real images have fewer than 130.
+    /// The maximum number of layers. overlayfs stacks at most 500 lower directories; real images have fewer than 130.
     package static let maximumLayers = 500
-    /// The most entries of an index; the largest published have a few dozen.
+    /// The maximum number of entries in an index. The largest published ones have a few dozen.
     package static let maximumManifests = 1000
-    /// The largest configuration. It is parsed in memory; real ones have some kilobytes.
+    /// The maximum size of a configuration, which is parsed in memory. Real ones are a few kilobytes.
     package static let maximumConfigurationSize: Int64 = 8 << 20
 
     /// The document before validation.
@@ -81,7 +81,7 @@ package enum ManifestDocument: Sendable, Hashable {
     ///
     /// - Parameters:
     ///   - bytes: the document, JSON.
-    ///   - mediaType: the type by the descriptor or the registry's `Content-Type`.
+    ///   - mediaType: the media type from the descriptor or the registry's `Content-Type`.
     ///   - name: the image's name, for messages.
     /// - Throws: ``ImageError``: not JSON, an unsupported kind, or beyond a limit.
     package init(parsing bytes: Data, mediaType: String, name: String) throws(ImageError) {
@@ -96,7 +96,7 @@ package enum ManifestDocument: Sendable, Hashable {
         }
         var kind = MediaType.kind(of: raw.mediaType ?? mediaType)
         if raw.schemaVersion == 1 || raw.fsLayers != nil { kind = .schema1 }
-        // Different tools could take a document that is both for different images (CVE-2021-41190).
+        // Tools could disagree on which image such an ambiguous document describes (CVE-2021-41190).
         if raw.manifests != nil && (raw.layers != nil || raw.config != nil) {
             throw ImageError(.corrupt, "image \(name): the document is both a manifest and an index")
         }
@@ -121,7 +121,7 @@ package enum ManifestDocument: Sendable, Hashable {
         }
     }
 
-    /// The media type of a document that came without one, by its own words or its form.
+    /// Infers a document's media type from its `mediaType` field or its structure.
     static func mediaType(of bytes: Data) -> String? {
         struct Outline: Decodable {
             var mediaType: String?
@@ -167,13 +167,13 @@ package enum ManifestDocument: Sendable, Hashable {
                 throw ImageError(
                     .unsupported,
                     "image \(name): layer \(layer.digest) is stored outside of the registry ('\(layer.mediaType)'), "
-                        + "as for Windows images; use an image for Linux"
+                        + "as in Windows images; use a Linux image"
                 )
             default:
                 throw ImageError(
                     .unsupported,
                     "image \(name): layer \(layer.digest) is of type '\(layer.mediaType)', "
-                        + "not a tar archive that is plain, gzip or zstd"
+                        + "not a plain, gzip or zstd tar archive"
                 )
             }
         }

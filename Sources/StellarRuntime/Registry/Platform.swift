@@ -10,8 +10,8 @@ package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
     /// The revision of the architecture, for ARM: `v8`, `v7`, `v6`, `v5`.
     package var variant: String?
 
-    /// Makes a platform; normalizes common other names (`x86_64` is `amd64`, `aarch64` is `arm64`, `arm` without
-    /// variant is `v7`, `arm64`'s `v8` is left out).
+    /// Creates a platform and normalizes common aliases: `x86_64` becomes `amd64`, `aarch64` becomes `arm64`, `arm`
+    /// defaults to `v7`, and `arm64` drops `v8`.
     package init(os: String, architecture: String, variant: String? = nil) {
         self.os = os.lowercased()
         let variant = variant?.lowercased() ?? ""
@@ -65,7 +65,7 @@ package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
         ([os, architecture] + (variant.map { [$0] } ?? [])).joined(separator: "/")
     }
 
-    /// The platform of this program's build.
+    /// The platform that this binary was built for.
     package static var current: Platform {
         #if arch(x86_64)
         Platform(os: "linux", architecture: "amd64")
@@ -86,8 +86,8 @@ package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
         #endif
     }
 
-    /// Every platform whose images run on this one, best first: ARM also runs images of older ARM revisions, a 64-bit
-    /// machine the 32-bit images of its family. The order is containerd's.
+    /// The platforms whose images run on this one, in containerd's order of preference. ARM also runs older ARM
+    /// revisions, and a 64-bit CPU runs the 32-bit images of its family.
     package var runnable: [Platform] {
         switch architecture {
         case "amd64":
@@ -109,7 +109,7 @@ package struct Platform: Sendable, Hashable, Codable, CustomStringConvertible {
         }
     }
 
-    /// How well an image for `other` suits this platform: 0 is best, nil is not at all.
+    /// Ranks an image built for `other`: 0 is the best match, and nil means that it cannot run.
     package func rank(of other: Platform) -> Int? {
         runnable.firstIndex(of: other)
     }

@@ -11,14 +11,14 @@ package struct RegistryEndpoint: Sendable, Hashable {
     package var headers: [HostsFile.Header] = []
     /// The registry that a mirror stands in for (containerd's `ns` parameter); nil for the registry itself.
     package var namespace: String?
-    /// A registry with TLS redirected to this server, which has no TLS: it gets no password.
+    /// Whether an HTTPS registry redirected to this plain-HTTP server. If so, no credentials are sent to it.
     package var isUnprotected = false
     /// Whether the node's administrator named this server in a hosts.toml. Only then may its redirects and its token server lead
     /// to other servers on loopback or link-local addresses.
     package var isConfigured = false
-    /// How long to wait for a connection, by the registry's hosts.toml.
+    /// The connect timeout from the registry's hosts.toml.
     package var dialTimeout: Duration?
-    /// Whether another server follows: then nobody waits long for this one.
+    /// Whether there is another server to fall back to. If so, this one gets shorter timeouts.
     package var hasNext = false
 
     /// Host and port, for messages.
@@ -79,9 +79,9 @@ package struct RegistryEndpoint: Sendable, Hashable {
 
 /// Reads the configuration files of a registry, at each pull, so that a change needs no restart.
 package enum RegistryFiles {
-    /// The `hosts.toml` of `registry`, from the first folder that has a directory for it (`host:port`, containerd's
-    /// `host_port_`, or `_default`). A directory with docker's `ca.crt`, `client.cert` and `client.key` instead of the
-    /// file counts too.
+    /// Loads the `hosts.toml` of `registry` from the first search directory that has a subdirectory for it
+    /// (`host:port`, containerd's `host_port_`, or `_default`). Docker's layout with `ca.crt`, `client.cert` and
+    /// `client.key` also works.
     package static func hostsFile(for registry: String, directories: [String]) throws(ImageError) -> HostsFile? {
         let colon = registry.lastIndex(of: ":")
         let containerdName = colon.map { registry[..<$0] + "_" + registry[registry.index(after: $0)...] + "_" }
@@ -112,7 +112,7 @@ package enum RegistryFiles {
         return host.authorities.isEmpty && host.clients.isEmpty ? nil : HostsFile(server: host)
     }
 
-    /// The docker configurations that exist.
+    /// Loads the Docker configuration files, skipping any that do not exist.
     package static func dockerConfigs(_ paths: [String]) throws(ImageError) -> [DockerConfig] {
         var configs: [DockerConfig] = []
         for path in paths {
@@ -122,13 +122,13 @@ package enum RegistryFiles {
         return configs
     }
 
-    /// The certificates of `paths` joined, PEM.
+    /// Returns the concatenated PEM certificates in `paths`.
     package static func authorities(_ paths: [String]) throws(ImageError) -> Data? {
         guard !paths.isEmpty else { return nil }
         var all = Data()
         for path in paths {
             guard let bytes = try read(path, limit: maximumConfigSize) else {
-                throw ImageError(.invalid, "the certificate authority '\(path)' of hosts.toml does not exist")
+                throw ImageError(.invalid, "the CA certificate '\(path)' in hosts.toml does not exist")
             }
             all.append(bytes)
             all.append(UInt8(ascii: "\n"))
@@ -136,7 +136,7 @@ package enum RegistryFiles {
         return all
     }
 
-    /// The largest file. A config.json with hundreds of registries, or a bundle of all public authorities, is smaller.
+    /// The maximum file size, enough for a config.json with hundreds of registries or a bundle of all public CAs.
     private static let maximumConfigSize = 4 << 20
 
     /// Nil if the file does not exist.

@@ -1,6 +1,6 @@
 /// The configuration files for registries: mirrors and credentials.
 package struct RegistryOptions: Sendable, Hashable {
-    /// Folders of `<host>/hosts.toml`, in search order; containerd's own by default.
+    /// The directories to search for `<host>/hosts.toml`, in order. Defaults to containerd's.
     package var hostsDirectories: [String]
     /// Files in the form of docker's `config.json`, in search order; nil for docker's own (`$DOCKER_CONFIG/config.json`
     /// or `~/.docker/config.json`).

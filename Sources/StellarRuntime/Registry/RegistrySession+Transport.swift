@@ -4,18 +4,18 @@ import StellarCore
 
 /// Requests to the registry's servers: mirrors, retries, redirects and credentials.
 extension RegistrySession {
-    /// Redirects of one request; browsers stop at 20, Go at 10.
+    /// The maximum number of redirects per request. Browsers allow 20, and Go allows 10.
     private static let maximumRedirects = 10
     /// Retries after 401: one for a first token, one for a token that expired meanwhile.
     private static let maximumChallenges = 2
-    /// The most bytes of an error's body that are read for its message.
+    /// The maximum number of bytes to read from an error response.
     private static let maximumErrorBody = 64 << 10
 
-    /// Tries the servers with `capability` one after the other, until one succeeds. Those that were silent lately come last,
-    /// and only if no other responds.
+    /// Tries each server that has `capability` until one succeeds. Servers that recently failed to respond are tried
+    /// last, and only if no other server responds.
     ///
-    /// Reports what a server says against the image first, then why the registry itself does not respond, and what a mirror lacks
-    /// last.
+    /// If all fail, throws the most informative error: first a server's error about the image, then a failure to reach
+    /// the registry itself, and last a miss on a mirror.
     func fromFirst<R>(
         _ capability: HostsFile.Capabilities,
         _ what: String,
@@ -39,7 +39,7 @@ extension RegistrySession {
                 failures.append(Failure(error: error, weight: endpoint.hasNext ? 2 : 1))
             }
             logger.debug(
-                "a registry failed",
+                "registry request failed",
                 metadata: [
                     "what": "\(what)", "registry": "\(endpoint.authority)",
                     "reason": "\(failures.last?.error.message ?? "")",
@@ -49,21 +49,21 @@ extension RegistrySession {
         throw failures.min { $0.weight < $1.weight }?.error
             ?? ImageError(
                 .invalid,
-                "\(what): no host in the hosts.toml of \(reference.domain) has the capability needed"
+                "\(what): no host in the hosts.toml of \(reference.domain) has the required capability"
             )
     }
 
-    /// Why a server did not give what was asked for.
+    /// The error from one server.
     private struct Failure {
         var error: ImageError
-        /// The lowest is the most likely reason.
+        /// The error's rank. The one with the lowest weight is reported.
         var weight: Int
     }
 
     static func explain(_ failure: HTTPFailure, _ endpoint: RegistryEndpoint, _ what: String) -> String {
         let place = "\(what): registry \(endpoint.authority)"
         switch failure.kind {
-        case .unresolved: return "\(place) has no address: \(failure); check the name and the node's DNS"
+        case .unresolved: return "\(place) cannot be resolved: \(failure); check the name and the node's DNS"
         case .unreachable: return "\(place) cannot be reached: \(failure)"
         case .tls:
             return "\(place) is not trusted: \(failure); set its certificate authority ('ca') in its hosts.toml, "
@@ -72,7 +72,7 @@ extension RegistrySession {
         }
     }
 
-    /// Nobody waits for a mirror that does not respond while another server may.
+    /// Returns the number of attempts to make. An unresponsive mirror is not retried if another server is available.
     func attempts(_ endpoint: RegistryEndpoint, _ failure: HTTPFailure) -> Int {
         let isSilent = [.unreachable, .unresolved, .timeout].contains(failure.kind)
         return endpoint.hasNext && isSilent ? 1 : retry.attempts
@@ -114,7 +114,7 @@ extension RegistrySession {
         var attempt = 1
         while true {
             let isHome = home.flatMap { home in URLParts(url).map { $0.isSameOrigin(as: home) } } ?? false
-            // Another registry gets a token of its own, and no secrets of this one.
+            // Another registry needs its own token, and must not get this one's credentials.
             place = isHome ? endpoint : endpoint.redirected(to: url, from: reference.domain)
             let authorization = await authority.header(for: place)
             var request = isHome ? template : Self.stranger(template, headers)
@@ -140,10 +140,10 @@ extension RegistrySession {
             case .redirect(let location):
                 redirects += 1
                 guard redirects <= Self.maximumRedirects else {
-                    throw HTTPFailure(.invalid, "it redirects more than \(Self.maximumRedirects) times")
+                    throw HTTPFailure(.invalid, "too many redirects (more than \(Self.maximumRedirects))")
                 }
                 guard let next = URLParts(location, relativeTo: url) else {
-                    throw HTTPFailure(.invalid, "it redirects to '\(location)', which is not an http or https address")
+                    throw HTTPFailure(.invalid, "the server redirects to '\(location)', not an http or https URL")
                 }
                 url = next.text
             case .authorize(let offered):
@@ -160,14 +160,14 @@ extension RegistrySession {
                     throw HTTPFailure(isRetried ? failure.kind : .invalid, "\(failure)\(tries)")
                 }
                 let details = ["registry": "\(endpoint.authority)", "reason": "\(failure)"] as Logger.Metadata
-                logger.debug("retrying a registry", metadata: details)
+                logger.debug("retrying registry request", metadata: details)
                 try await pause(before: attempt, retryAfter: after)
                 url = template.url
             }
         }
     }
 
-    /// The request for another host: it gets neither the operator's headers nor the client's certificate.
+    /// Builds a request for another host, without the operator's headers or the client certificate.
     private static func stranger(_ template: HTTPRequest, _ headers: [HTTPHeader]) -> HTTPRequest {
         var request = template
         request.headers = headers
@@ -180,7 +180,7 @@ extension RegistrySession {
         switch head.status {
         case 301, 302, 303, 307, 308:
             guard let location = head["Location"] else {
-                throw HTTPFailure(.invalid, "it redirects without a location")
+                throw HTTPFailure(.invalid, "redirect without a Location header")
             }
             return .redirect(location)
         case 401 where mayAuthorize:
@@ -228,17 +228,17 @@ extension RegistrySession {
         return timeouts
     }
 
-    /// The wait for the connection to a mirror, while another server may respond.
+    /// The connect timeout for a mirror, if there is another server to fall back to.
     private static let mirrorLimit = Duration.seconds(3)
-    /// The same for its response, which may need a disk.
+    /// The stall timeout for such a mirror. It is longer, because the mirror may have to read from disk.
     private static let mirrorStall = Duration.seconds(8)
 
-    /// A network's login page, or a proxy, responds in place of the registry.
+    /// The error for a captive portal or proxy that responds instead of the registry.
     private static func webPage(_ endpoint: RegistryEndpoint) -> ImageError {
         ImageError(
             .unavailable,
-            "\(endpoint.authority) sends a web page, not an image: the network may want a login, or the address is not "
-                + "that of a registry; open http://\(endpoint.authority) on the node"
+            "\(endpoint.authority) returned a web page, not an image: the network may require a login, "
+                + "or the address is not a registry; open http://\(endpoint.authority) on the node"
         )
     }
 
@@ -278,9 +278,9 @@ extension RegistrySession {
     private func unauthorized(_ endpoint: RegistryEndpoint, status: Int) async -> ImageError {
         ImageError(
             .unauthorized,
-            "registry \(endpoint.authority) refuses image \(reference) (\(status)): "
+            "registry \(endpoint.authority) denied access to image \(reference) (\(status)): "
                 + (await authority.explanation(for: endpoint))
-                + "; some registries also respond like this for an image that does not exist"
+                + "; some registries also deny access if the image does not exist"
         )
     }
 }
@@ -288,7 +288,7 @@ extension RegistrySession {
 extension RegistryEndpoint {
     /// The server that a redirect leads to.
     ///
-    /// - Parameter registry: the registry that sent it: its credentials are not for this server.
+    /// - Parameter registry: The registry that sent the redirect. Its credentials are not passed on.
     fileprivate func redirected(to url: String, from registry: String) -> RegistryEndpoint {
         let parts = url.split(separator: "/", maxSplits: 3, omittingEmptySubsequences: false)
         var target = RegistryEndpoint(

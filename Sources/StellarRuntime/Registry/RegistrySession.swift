@@ -6,18 +6,18 @@ package import StellarCore
 package struct RegistrySession: Sendable {
     package let reference: ImageReference
     let endpoints: [RegistryEndpoint]
-    let authority: RegistryAuthority
+    let authority: RegistryAuthenticator
     let http: CurlClient
     let timeouts: HTTPTimeouts
     let retry: RetryPolicy
     let logger: Logger
-    let silent: SilentServers
+    let silent: UnresponsiveMirrors
 
     /// Reads the configuration for the registry of `reference`.
     ///
     /// - Parameters:
     ///   - environment: for docker's configuration (`DOCKER_CONFIG`, `HOME`) and its credential helpers.
-    ///   - silent: shared by the sessions of a process, so that a dead mirror costs its time limit once.
+    ///   - silent: shared by all sessions in the process, so that they wait for a dead mirror's timeout only once.
     /// - Throws: ``ImageError`` (invalid) that names file and line.
     package init(
         reference: ImageReference,
@@ -26,14 +26,14 @@ package struct RegistrySession: Sendable {
         http: CurlClient,
         timeouts: HTTPTimeouts = HTTPTimeouts(),
         retry: RetryPolicy = RetryPolicy(),
-        silent: SilentServers = SilentServers(),
+        silent: UnresponsiveMirrors = UnresponsiveMirrors(),
         logger: Logger
     ) throws(ImageError) {
         let file = try RegistryFiles.hostsFile(for: reference.domain, directories: options.hostsDirectories)
         let paths = options.dockerConfigs ?? DockerConfig.defaultPaths(environment: environment)
         self.reference = reference
         endpoints = RegistryEndpoint.endpoints(for: reference.domain, file: file, plainHTTP: options.plainHTTP)
-        authority = RegistryAuthority(
+        authority = RegistryAuthenticator(
             reference: reference,
             configs: try RegistryFiles.dockerConfigs(paths),
             lookedIn: paths,
@@ -57,7 +57,7 @@ package struct RegistrySession: Sendable {
         let accept = MediaType.acceptedManifests.map { HTTPHeader("Accept", $0) }
         return try await fromFirst(.resolve, "image \(reference)") { endpoint in
             if let found = try await describe(endpoint, path, headers: accept) { return found }
-            // Not by HEAD: compute it from the manifest itself.
+            // HEAD did not work, so compute the descriptor from the manifest.
             return try await request(endpoint, .get, path, headers: accept) { head, transfer in
                 let bytes = try await transfer.collect(limit: ManifestDocument.maximumSize)
                 var head = head
@@ -67,7 +67,7 @@ package struct RegistrySession: Sendable {
                 }
                 let digest = ContentDigest.sha256(bytes).description
                 guard let found = try descriptor(head, digest: digest, size: Int64(bytes.count)) else {
-                    throw ImageError(.unavailable, "registry \(endpoint.authority) sends no manifest for \(reference)")
+                    throw ImageError(.unavailable, "registry \(endpoint.authority) sent no manifest for \(reference)")
                 }
                 return found
             }
@@ -81,7 +81,7 @@ package struct RegistrySession: Sendable {
         do {
             try await request(registry, .get, "") { _, _ in }
         } catch let error as ImageError where error.kind == .unauthorized {
-            throw ImageError(.unauthorized, "registry \(registry.authority) does not accept this user and password")
+            throw ImageError(.unauthorized, "registry \(registry.authority) rejected the user name or password")
         } catch let failure as HTTPFailure {
             throw ImageError(.unavailable, Self.explain(failure, registry, "cannot log in"))
         }
@@ -89,7 +89,7 @@ package struct RegistrySession: Sendable {
 
     /// Resolves a manifest by HEAD.
     ///
-    /// - Returns: nil if the server does not support that, demands other rights for it, or omits a part.
+    /// - Returns: Nil if the server does not support HEAD, denies it, or omits a required header.
     private func describe(
         _ endpoint: RegistryEndpoint,
         _ path: String,
@@ -144,7 +144,7 @@ package struct RegistrySession: Sendable {
                 do {
                     try await stream(descriptor, from: endpoint, position: &position, idle, sink)
                     if position < descriptor.size {
-                        throw HTTPFailure(.broken, "the connection ended at byte \(position) of \(descriptor.size)")
+                        throw HTTPFailure(.broken, "the connection closed at byte \(position) of \(descriptor.size)")
                     }
                 } catch let failure as HTTPFailure where failure.isTransient {
                     attempt = position > start ? 1 : attempt + 1
@@ -190,7 +190,7 @@ package struct RegistrySession: Sendable {
                 guard let range = head.contentRange, range.first == start else {
                     throw ImageError(
                         .unavailable,
-                        "registry \(endpoint.authority) sent another range of \(descriptor.digest) than requested"
+                        "registry \(endpoint.authority) sent the wrong byte range of \(descriptor.digest)"
                     )
                 }
                 skip = 0
@@ -217,7 +217,7 @@ package struct RegistrySession: Sendable {
         ImageError(
             .corrupt,
             "layer \(descriptor.digest) of image \(reference) is corrupt: the manifest says \(descriptor.size) bytes, "
-                + "registry \(endpoint.authority) sends \(size)"
+                + "but registry \(endpoint.authority) sent \(size)"
         )
     }
 

@@ -1,8 +1,8 @@
-/// The retries after a transient failure, and the waits before them.
+/// The retry limits and backoff for transient failures.
 package struct RetryPolicy: Sendable, Hashable {
-    /// Consecutive tries without progress, including the first.
+    /// The maximum number of consecutive attempts without progress, including the first.
     package var attempts = 5
-    /// Broken connections of one layer, with or without progress: stops a server that sends a few bytes each time.
+    /// The maximum number of reconnects per layer. Stops a server that sends only a few bytes each time.
     package var reconnects = 50
     /// The wait before the second try; it doubles each time.
     package var base: Duration = .milliseconds(250)

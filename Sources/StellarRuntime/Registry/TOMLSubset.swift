@@ -1,8 +1,10 @@
-/// A parser for the part of TOML (v1.0.0) that `hosts.toml` uses: comments, tables with dotted and quoted names, and
-/// keys whose values are strings, booleans, integers, inline tables or arrays of these. Everything else that TOML has is read, too,
-/// so that a file of a newer containerd is no error: numbers and dates as ``Value/other(_:)``, dotted keys as one name.
+/// A parser for the subset of TOML v1.0.0 that `hosts.toml` uses.
 ///
-/// It keeps the order, because hosts are tried in file order, and the line of each key, for messages.
+/// Supports comments, tables with dotted and quoted names, strings, booleans, integers, inline tables and arrays. To
+/// accept files for newer containerd versions, it also reads floats and dates as ``Value/other(_:)``, and a dotted key
+/// as one name.
+///
+/// Preserves order, because hosts are tried in file order, and records each key's line for error messages.
 package struct TOMLSubset: Sendable, Hashable {
     package indirect enum Value: Sendable, Hashable {
         case string(String)
@@ -113,7 +115,7 @@ package struct TOMLSubset: Sendable, Hashable {
                         throw Failure(
                             line: start,
                             message:
-                                "the table [\(path.joined(separator: "."))] is defined already, in line \(earlier.line)"
+                                "the table [\(path.joined(separator: "."))] is already defined on line \(earlier.line)"
                         )
                     }
                     tables.append(Table(path: path, line: start))
@@ -185,7 +187,7 @@ package struct TOMLSubset: Sendable, Hashable {
                 advance()
             }
             guard !name.isEmpty else {
-                throw failure(current.map { "a name is expected, not '\($0)'" } ?? "a name is missing")
+                throw failure(current.map { "expected a name, not '\($0)'" } ?? "a name is missing")
             }
             return name
         }
@@ -195,7 +197,7 @@ package struct TOMLSubset: Sendable, Hashable {
             switch character {
             case "\"", "'": return .string(try string())
             case "[", "{":
-                guard depth < maximumDepth else { throw failure("values are nested too deep") }
+                guard depth < maximumDepth else { throw failure("values are nested too deeply") }
                 return try character == "[" ? array(depth: depth) : inlineTable(depth: depth)
             default:
                 var word = ""
@@ -208,7 +210,7 @@ package struct TOMLSubset: Sendable, Hashable {
                 if let number = Int(word) { return .integer(number) }
                 let isNumber = word.first.map { $0.isASCII && ($0.isNumber || "+-".contains($0)) } ?? false
                 if isNumber || ["inf", "nan"].contains(word) { return .other(word) }
-                throw failure("'\(word)' is not a value; text needs quotes")
+                throw failure("invalid value '\(word)': strings must be quoted")
             }
         }
 
@@ -251,7 +253,7 @@ package struct TOMLSubset: Sendable, Hashable {
             throw failure("the closing \(quote) is missing")
         }
 
-        /// A text between three quotes, which may have line ends.
+        /// Parses a multi-line string.
         private mutating func longString(_ quote: Character) throws(Failure) -> String {
             advance()
             advance()
@@ -288,11 +290,11 @@ package struct TOMLSubset: Sendable, Hashable {
                 let count = character == "u" ? 4 : 8
                 let digits = String(characters[index..<min(index + count, characters.count)])
                 guard digits.count == count, let number = UInt32(digits, radix: 16), let scalar = Unicode.Scalar(number)
-                else { throw failure("'\\\(character ?? "u")\(digits)' is not a character") }
+                else { throw failure("'\\\(character ?? "u")\(digits)' is not a valid character") }
                 index += count
                 return Character(scalar)
             default:
-                throw failure("'\\\(character.map(String.init) ?? "")' is not an escape sequence")
+                throw failure("'\\\(character.map(String.init) ?? "")' is not a valid escape sequence")
             }
         }
     }

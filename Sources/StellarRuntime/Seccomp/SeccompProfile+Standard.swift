@@ -1,18 +1,18 @@
 import CSeccomp
 
 extension SeccompProfile {
-    /// The profile of every container that is not privileged.
+    /// Returns the default profile for unprivileged containers.
     ///
-    /// Calls that it does not name fail with EPERM. It refuses calls that reach out of a container or into little-used
-    /// parts of the kernel: mounts, namespaces, keyrings, BPF, kernel modules, the clock. A capability of the container
-    /// allows the calls that need it.
+    /// System calls that it does not list fail with EPERM. It blocks calls that reach outside a container or into
+    /// little-used parts of the kernel: mounts, namespaces, keyrings, BPF, kernel modules and the clock. Granting a
+    /// capability also allows the calls that need it.
     ///
     /// - Parameter capabilities: the container's capabilities by name, e.g. `CAP_CHOWN`.
     package static func standard(capabilities: some Collection<String>) -> SeccompProfile {
         standard(capabilities: Set(capabilities), architectures: nativeArchitectures(), exists: isKnown)
     }
 
-    /// The same for a given processor, as a pure function.
+    /// Builds the default profile for the given architectures, without inspecting the host.
     static func standard(
         capabilities: Set<String>,
         architectures: [String],
@@ -55,8 +55,9 @@ extension SeccompProfile {
     private enum Constants {
         static let eperm: UInt32 = 1
         static let enosys: UInt32 = 38
-        /// Families of sockets, each a mask and the value below it: 0 to 47, but not 38 (AF_ALG, the kernel's cryptography: much code
-        /// that few programs need) and 40 (AF_VSOCK, to the hypervisor, outside of any network namespace).
+        /// The allowed socket families, as mask and value pairs. Covers 0 to 47 except AF_ALG (38, a large attack
+        /// surface that few applications need) and AF_VSOCK (40, which reaches the hypervisor regardless of network
+        /// namespaces).
         static let families: [(UInt64, UInt64)] = [
             (0xFFFF_FFE0, 0), (0xFFFF_FFFC, 32), (0xFFFF_FFFE, 36), (0xFFFF_FFFF, 39), (0xFFFF_FFFF, 41),
             (0xFFFF_FFFE, 42), (0xFFFF_FFFC, 44),

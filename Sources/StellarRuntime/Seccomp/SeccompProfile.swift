@@ -49,6 +49,5 @@ package struct SeccompProfile: Codable, Hashable, Sendable {
     package var defaultErrnoRet: UInt32
     /// The instruction sets of the filter, e.g. `SCMP_ARCH_X86_64`; calls through another one are refused.
     package var architectures: [String]
-    /// The rules.
     package var syscalls: [Rule]
 }

@@ -4,26 +4,26 @@ import StellarRPC
 import StellarRPCProtobuf
 import SwiftProtobuf
 
-/// A container's snapshot that Stellar made.
+/// A container snapshot that Stellar created.
 package struct OwnedSnapshot: Sendable, Hashable {
     package var snapshotter: String
     package var key: String
-    /// The container it was made for.
+    /// The ID of the snapshot's container.
     package var container: String
 }
 
 extension ContainerRuntime {
-    /// On every snapshot of Stellar's: the id of its container. It finds snapshots that a crash left behind.
+    /// The label that holds a snapshot's container ID. Used to find snapshots left behind by a crash.
     static let containerLabel = "stellar.io/container"
     /// Keeps the snapshot from the garbage collector before a container record refers to it. A lease would need two
     /// more calls; the value is ignored.
     private static let rootLabel = "containerd.io/gc.root"
 
-    /// Makes a writable snapshot for a container on an image's layers. Safe to repeat; replaces a snapshot of other
-    /// layers.
+    /// Creates a container's writable snapshot on top of an image. Idempotent, but replaces an existing snapshot that
+    /// has a different parent.
     ///
-    /// - Parameter parent: the chain id of the image; empty for no layers.
-    /// - Returns: its mounts.
+    /// - Parameter parent: The image's chain ID, or empty for no layers.
+    /// - Returns: The snapshot's mounts.
     func prepareSnapshot(
         _ id: String,
         on parent: String,
@@ -93,7 +93,7 @@ extension ContainerRuntime {
         return response.mounts
     }
 
-    /// Removes a snapshot; a missing snapshot or snapshotter is no error.
+    /// Removes a snapshot. Succeeds if the snapshot or snapshotter does not exist.
     func removeSnapshot(_ key: String, snapshotter: String) async throws {
         var request = ContainerdSnapshotsRemoveSnapshotRequest()
         request.snapshotter = snapshotter
@@ -110,7 +110,7 @@ extension ContainerRuntime {
         }
     }
 
-    /// The snapshots that Stellar made, of every snapshotter.
+    /// Returns the snapshots that Stellar created, across all snapshotters.
     package func ownedSnapshots() async throws -> [OwnedSnapshot] {
         var owned: [OwnedSnapshot] = []
         for snapshotter in try await snapshotters() {

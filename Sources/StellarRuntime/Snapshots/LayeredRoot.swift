@@ -4,20 +4,20 @@ import Glibc
 import StellarCore
 import StellarRPC
 
-/// Files of a container's root file system, read from its snapshot's layers without a mount, so that a crash leaves
-/// none behind.
+/// Reads a container's root file system directly from its snapshot's layers.
 ///
-/// Links resolve inside the root only, as in the container. Blocking.
+/// It does not mount anything, so a crash cannot leak a mount. Symlinks resolve inside the root, as they do in the
+/// container. All methods block.
 struct LayeredRoot {
-    /// The layers' folders, upper ones first.
+    /// The layer directories, topmost first.
     let layers: [String]
 
-    /// The most links in a path, as in path_resolution(7).
+    /// The maximum number of symlinks to follow, as in path_resolution(7).
     static let maximumLinks = 40
-    /// The largest file; passwd and group files are small.
+    /// The maximum file size, which is ample for passwd and group files.
     static let maximumFileBytes = 4 << 20
 
-    /// The layers of a snapshot's mounts; nil for a kind without folders on this node (a block device, a fuse mount).
+    /// Returns nil if the snapshot's layers are not plain directories, as with a block device or a FUSE mount.
     init?(mounts: [ContainerdMount]) {
         guard mounts.count == 1, let mount = mounts.first else { return nil }
         switch mount.type {
@@ -65,7 +65,7 @@ struct LayeredRoot {
         return Array(bytes.prefix(count))
     }
 
-    /// Whether the container's path is a regular file, or a directory; nil for anything else.
+    /// Returns true for a directory, false for a regular file, and nil for anything else.
     func isFolder(_ path: String) -> Bool? {
         guard let file = resolve(path) else { return nil }
         var status = stat()
@@ -77,7 +77,7 @@ struct LayeredRoot {
         }
     }
 
-    /// The node's path of a container's path; nil if it does not exist. No part of the result is a link.
+    /// Returns the host path for a container path, with all symlinks resolved, or nil if it does not exist.
     func resolve(_ path: String) -> String? {
         switch find(path) {
         case .file(let file): file
@@ -86,16 +86,16 @@ struct LayeredRoot {
         }
     }
 
-    /// The layers' folders that merge into a container's folder, upper ones first; nil if there is no such folder.
+    /// Returns the layer directories that make up a container directory, topmost first, or nil if it does not exist.
     func folders(_ path: String) -> [String]? {
         if case .folder(let merged) = find(path) { merged } else { nil }
     }
 
-    /// What a path leads to: never a link.
+    /// Looks up a path, following all symlinks.
     private func find(_ path: String) -> Entry {
         var rest = path.pathParts.reversed() as [String]
         var links = 0
-        // The path from the root to the present folder, each with the layers' folders that merge into it.
+        // The components from the root to the current directory, each with its layer directories.
         var stack: [(name: String, folders: [String])] = [("", layers)]
         while let part = rest.popLast() {
             if part == ".." {
@@ -127,9 +127,9 @@ struct LayeredRoot {
         case link(String)
     }
 
-    /// What a name is in folders of layers that merge, upper ones first.
+    /// Looks up `name` in a stack of layer directories, topmost first.
     func entry(_ name: String, in folders: [String]) -> Entry {
-        // The kernel would read another path: one through a link, or one that ends at the NUL.
+        // A slash could lead through a symlink, and a NUL would truncate the path.
         guard !name.hasSlash, !name.utf8.contains(0) else { return .absent }
         var merged: [String] = []
         for folder in folders {
@@ -142,7 +142,7 @@ struct LayeredRoot {
                 if Self.isOpaque(path) { break }
                 continue
             }
-            // A folder hides lower entries that are not folders; a whiteout (device 0:0) hides everything below it.
+            // A directory hides lower non-directories, and a whiteout (device 0:0) hides everything below it.
             if !merged.isEmpty { break }
             if kind == S_IFCHR, status.st_rdev == 0 { return .absent }
             guard kind == S_IFLNK else { return .file(path) }
@@ -151,8 +151,8 @@ struct LayeredRoot {
         return merged.isEmpty ? .absent : .folder(merged)
     }
 
-    /// Whether a folder hides lower folders of the same name (overlayfs: the attribute is "y"; `user.` in rootless
-    /// mounts).
+    /// Whether overlayfs's `opaque` attribute is "y", which hides lower directories of the same name. Rootless mounts
+    /// use the `user.` prefix.
     private static func isOpaque(_ path: String) -> Bool {
         var value: UInt8 = 0
         let names = ["trusted.overlay.opaque", "user.overlay.opaque"] as [String]

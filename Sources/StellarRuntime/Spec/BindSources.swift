@@ -20,7 +20,7 @@ package enum BindSources {
             guard mount.createsSource, !isFile else {
                 let fix =
                     isFile
-                    ? "a file belongs there; create the file on the node"
+                    ? "the destination is a file; create the source file on the node"
                     : "create or mount it on the node, or add \"create\": true to the mount to start with an empty directory"
                 throw SpecError(description: "mount \(mount.destination): this node has no \(mount.source); \(fix)")
             }
@@ -28,9 +28,9 @@ package enum BindSources {
         }
     }
 
-    /// Goes down from the root, one open folder after the other. Another container may write to a folder on the way: it could
-    /// put a link in the place of one that was made just now, so those are opened without following links, and what is changed
-    /// is what is open.
+    /// Creates the source directory, opening each component relative to its parent. Another container could swap a new
+    /// directory for a symlink, so new directories are opened without following links and are changed only by
+    /// descriptor.
     private static func makeFolders(of mount: StellarCore.Mount, _ owner: ImageUser) throws(SpecError) {
         let parts = mount.source.pathParts
         var path = ""
@@ -45,10 +45,10 @@ package enum BindSources {
             close(folder)
             folder = next
             guard isNew else { continue }
-            // The umask limits mkdir's mode, and only the last folder belongs to the user.
+            // The umask applies to mkdir, so set the mode explicitly. Only the last directory belongs to the user.
             guard fchmod(folder, 0o755) == 0 else { throw failure("set the mode of", path, mount) }
             if index == parts.count - 1, fchown(folder, owner.uid, owner.gid) != 0 {
-                throw failure("give to \(owner.uid):\(owner.gid)", path, mount)
+                throw failure("set owner \(owner.uid):\(owner.gid) on", path, mount)
             }
         }
     }

@@ -2,9 +2,9 @@ import Glibc
 import StellarCore
 
 extension OCISpecification.Device {
-    /// The node's device files, for a privileged container; without terminals and the devices that runc makes.
+    /// Lists the node's devices for a privileged container, except terminals and the devices that runc creates.
     ///
-    /// Blocking; a few dozen system calls.
+    /// Blocks for a few dozen system calls.
     package static func ofThisNode(root: String = "/dev") -> [OCISpecification.Device] {
         let skipped: Set<String> = [
             "pts", "shm", "fd", "mqueue", "console", "null", "zero", "full", "random", "urandom",
@@ -32,7 +32,7 @@ extension OCISpecification.Device {
         return devices.sorted { $0.path < $1.path }
     }
 
-    /// The device of a service.
+    /// Looks up a device that a service requests.
     ///
     /// - Throws: ``SpecError`` if the node has no such device.
     init(_ device: StellarCore.Device, of service: String) throws(SpecError) {

@@ -3,7 +3,7 @@ import Glibc
 import StellarCore
 import StellarSystem
 
-/// The facts of a node that a specification depends on.
+/// The host properties that a container's OCI spec depends on.
 package struct HostFacts: Sendable, Hashable {
     /// True if /sys/fs/cgroup is the unified hierarchy of cgroup v2; false for v1, hybrid included.
     package var unifiedCgroups: Bool
@@ -11,8 +11,8 @@ package struct HostFacts: Sendable, Hashable {
     package var limitsSwap: Bool
     /// The node's cgroup controllers, by their kernel names: `cpu`, `memory`, `pids`, …
     package var controllers: Set<String>
-    /// The capabilities that a process of this host can have, which limit those of a container (capabilities(7)). Not those of
-    /// this process: it gave up most, and containerd starts the containers.
+    /// The capabilities available to containers on this host (capabilities(7)). They can exceed the daemon's own,
+    /// because the daemon drops most capabilities and containerd starts the containers.
     package var capabilities: Set<String>
     /// This process's hard limit of open files, which a container can exceed only with CAP_SYS_RESOURCE (getrlimit(2)).
     package var openFiles: UInt64
@@ -23,7 +23,7 @@ package struct HostFacts: Sendable, Hashable {
     /// Whether ``AppArmorProfile`` is loaded.
     package var hasAppArmor: Bool
 
-    /// Whether a container can get more than this process has (getrlimit(2), proc(5)).
+    /// Whether a container's limits can exceed this process's (getrlimit(2), proc(5)).
     var mayRaiseLimits: Bool { capabilities.contains("CAP_SYS_RESOURCE") }
 
     package init(
@@ -46,7 +46,7 @@ package struct HostFacts: Sendable, Hashable {
         self.capabilities = capabilities
     }
 
-    /// Reads the facts of this node.
+    /// Reads this host's properties.
     ///
     /// - Parameter cgroups: the mount point of the cgroup hierarchies.
     package static func current(cgroups: String = "/sys/fs/cgroup") -> HostFacts {

@@ -1,7 +1,6 @@
 package import StellarCore
 
-/// The user of a process, as numbers for the kernel; looked up in the image's user and group files (passwd(5),
-/// group(5)).
+/// The numeric user and group IDs of a process, resolved from the image's files (passwd(5), group(5)).
 package struct ImageUser: Hashable, Sendable {
     package var uid: UInt32
     package var gid: UInt32
@@ -52,7 +51,7 @@ package struct ImageUser: Hashable, Sendable {
         guard let uid = entry?.uid ?? UInt32(parts[0]) else {
             throw SpecError(
                 description: "\(field): there is no user \"\(parts[0])\" in the image's /etc/passwd; "
-                    + "use an existing one, or a number"
+                    + "use an existing name or a numeric ID"
             )
         }
         let groups = groups(group)
@@ -60,7 +59,7 @@ package struct ImageUser: Hashable, Sendable {
             guard let gid = groups.first(where: { $0.name == parts[1] })?.gid ?? UInt32(parts[1]) else {
                 throw SpecError(
                     description: "\(field): there is no group \"\(parts[1])\" in the image's /etc/group; "
-                        + "use an existing one, or a number"
+                        + "use an existing name or a numeric ID"
                 )
             }
             return ImageUser(uid: uid, gid: gid)
@@ -82,7 +81,7 @@ package struct ImageUser: Hashable, Sendable {
             guard let gid = UInt32(name) ?? known.first(where: { $0.name == name })?.gid else {
                 throw SpecError(
                     description: "group_add: there is no group \"\(name)\" in the image's /etc/group; "
-                        + "use an existing one, or a number"
+                        + "use an existing name or a numeric ID"
                 )
             }
             if !user.additionalGids.contains(gid) { user.additionalGids.append(gid) }

@@ -12,8 +12,8 @@ extension OCISpecification {
     /// The specification of a container: containerd's defaults, overridden by the image's configuration, overridden by
     /// the service.
     ///
-    /// - Throws: ``SpecError`` if neither the image nor the service names a program, or if the service asks for what the
-    ///   node does not have.
+    /// - Throws: ``SpecError`` if neither the image nor the service has a command, or if the service needs something
+    ///   that the node lacks.
     package static func make(_ input: SpecInput) throws(SpecError) -> OCISpecification {
         let service = input.service
         let capabilities = try SpecDefaults.capabilities(service, of: input.host)
@@ -39,7 +39,7 @@ extension OCISpecification {
                 capabilities: Capabilities(bounding: capabilities, effective: capabilities, permitted: capabilities),
                 rlimits: try limits(input),
                 noNewPrivileges: service.noNewPrivileges,
-                // Not containerd's own, which protects it: the kernel would kill everything else first.
+                // Do not inherit containerd's low score, or the kernel would kill everything else first.
                 oomScoreAdj: try outOfMemoryScore(input),
                 terminal: service.needsTerminal ? true : nil,
                 apparmorProfile: isConfined ? AppArmorProfile.name : nil
@@ -61,7 +61,7 @@ extension OCISpecification {
         let arguments = own.args.isEmpty ? both : own.args
         guard !arguments.isEmpty else {
             throw SpecError(
-                description: "service \(input.service.name): image \(input.service.image) has no program to run; "
+                description: "service \(input.service.name): image \(input.service.image) has no command to run; "
                     + "set one in process.args"
             )
         }
@@ -81,7 +81,7 @@ extension OCISpecification {
         return names.compactMap { entries[$0] }
     }
 
-    /// The service's limits, and one of open files in any case.
+    /// Returns the service's resource limits, plus a default limit on open files.
     private static func limits(_ input: SpecInput) throws(SpecError) -> [Rlimit] {
         let files = SpecDefaults.openFiles(input.host)
         var limits: [Rlimit] = []
@@ -89,7 +89,8 @@ extension OCISpecification {
             if limit.name == "nofile", limit.hard > input.host.openFiles, !input.host.mayRaiseLimits {
                 throw SpecError(
                     description: "service \(input.service.name): ulimits.nofile: the daemon itself may open only "
-                        + "\(input.host.openFiles) files; lower it, or raise the daemon's (LimitNOFILE of its unit)"
+                        + "\(input.host.openFiles) files; lower the limit, "
+                        + "or raise LimitNOFILE in the daemon's systemd unit"
                 )
             }
             limits.append(Rlimit(type: "RLIMIT_" + limit.name.uppercased(), hard: limit.hard, soft: limit.soft))
@@ -97,15 +98,16 @@ extension OCISpecification {
         return limits.contains { $0.type == files.type } ? limits : [files] + limits
     }
 
-    /// By default not containerd's own, which protects it: the kernel would kill everything else first.
+    /// Returns the OOM score. The default does not inherit containerd's low score, which would make the kernel kill
+    /// everything else first.
     private static func outOfMemoryScore(_ input: SpecInput) throws(SpecError) -> Int {
         let least = input.host.outOfMemoryScore
         guard let score = input.service.resources.outOfMemoryScore else { return max(least, 0) }
         guard score >= least || input.host.mayRaiseLimits else {
             throw SpecError(
                 description:
-                    "service \(input.service.name): resources.oom_score_adj: the daemon may set no less than its "
-                    + "own, \(least); raise it"
+                    "service \(input.service.name): resources.oom_score_adj: the value cannot be lower than "
+                    + "the daemon's own score (\(least)); raise the value"
             )
         }
         return score
@@ -128,8 +130,8 @@ extension OCISpecification {
         ] where isLimited && !input.host.controllers.contains(controller) {
             throw SpecError(
                 description: "service \(input.service.name): resources.\(name): this node has no cgroup controller "
-                    + "\"\(controller)\"; enable it (a kernel parameter such as cgroup_enable=\(controller)), or leave the "
-                    + "limit out"
+                    + "\"\(controller)\"; enable it (a kernel parameter such as cgroup_enable=\(controller)), "
+                    + "or remove the limit"
             )
         }
         return Resources(

@@ -28,7 +28,7 @@ package struct OCISpecification: Codable, Hashable, Sendable {
         package var capabilities: Capabilities
         package var rlimits: [Rlimit]
         package var noNewPrivileges: Bool
-        /// The higher, the earlier the kernel kills it when memory runs out: from -1000 to 1000 (proc(5), `oom_score_adj`).
+        /// The OOM score adjustment, from -1000 to 1000. Higher values are killed first (proc(5), `oom_score_adj`).
         package var oomScoreAdj: Int
         /// Whether the process gets a pseudo-terminal; nil is false.
         package var terminal: Bool?
@@ -42,8 +42,8 @@ package struct OCISpecification: Codable, Hashable, Sendable {
         package var additionalGids: [UInt32]
     }
 
-    /// Capability sets by name, see capabilities(7). Inheritable and ambient stay empty: a program without root must
-    /// not gain capabilities beyond those of the image's files.
+    /// The capability sets (capabilities(7)). The inheritable and ambient sets stay empty, so that a non-root process
+    /// gains only the file capabilities in the image.
     package struct Capabilities: Codable, Hashable, Sendable {
         package var bounding: [String]
         package var effective: [String]
@@ -88,7 +88,7 @@ package struct OCISpecification: Codable, Hashable, Sendable {
         package var gidMappings: [UserMapping]?
     }
 
-    /// A namespace of the container's own, or the one bound to `path`.
+    /// A new namespace, or an existing one at `path`.
     package struct Namespace: Codable, Hashable, Sendable {
         package var type: String
         package var path: String?
@@ -103,14 +103,14 @@ package struct OCISpecification: Codable, Hashable, Sendable {
         package struct CPU: Codable, Hashable, Sendable {
             /// Microseconds of CPU time in each period.
             package var quota: Int64
-            /// Microseconds.
+            /// The period in microseconds.
             package var period: UInt64
         }
 
         package struct Memory: Codable, Hashable, Sendable {
-            /// Bytes.
+            /// The memory limit in bytes.
             package var limit: Int64
-            /// Bytes of memory and swap together.
+            /// The combined limit on memory and swap, in bytes.
             package var swap: Int64?
         }
 
@@ -119,17 +119,17 @@ package struct OCISpecification: Codable, Hashable, Sendable {
         }
     }
 
-    /// A line of the device cgroup; runc adds what every container needs (null, zero, random, tty, pts).
+    /// A device cgroup rule. runc adds rules for the standard devices (null, zero, random, tty, pts).
     package struct DeviceRule: Codable, Hashable, Sendable {
         package var allow: Bool
-        /// `c` or `b`; nil is any, like the numbers.
+        /// `c` or `b`. Nil matches any type, just as a nil major or minor number matches any number.
         package var type: String?
         package var major: Int64?
         package var minor: Int64?
         package var access: String
     }
 
-    /// A device node to make in the container, see mknod(2).
+    /// A device node to create in the container (mknod(2)).
     package struct Device: Codable, Hashable, Sendable {
         package var path: String
         /// `c` or `b`.
@@ -143,7 +143,7 @@ package struct OCISpecification: Codable, Hashable, Sendable {
 }
 
 extension OCISpecification {
-    /// The document as containerd stores it; equal specifications give equal bytes.
+    /// Encodes the spec deterministically, in the form that containerd stores.
     package func json() throws -> [UInt8] {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]

@@ -1,16 +1,16 @@
 import Glibc
 import StellarCore
 
-/// What a container gets of the node's devices.
+/// The host devices that a container gets, and their cgroup rules.
 struct ServiceDevices: Sendable {
     var devices: [OCISpecification.Device] = []
     var rules: [OCISpecification.DeviceRule] = []
 
     init() {}
 
-    /// Blocking.
+    /// Looks up the service's devices. Blocks.
     ///
-    /// - Throws: ``SpecError`` for a device, or an init program, that this node does not have.
+    /// - Throws: ``SpecError`` if the node lacks a device or the init binary.
     init(_ service: Service) throws(SpecError) {
         if service.hasInit, access(SpecDefaults.initSource, X_OK) != 0 {
             throw SpecError(

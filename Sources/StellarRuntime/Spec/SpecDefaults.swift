@@ -1,9 +1,10 @@
 import StellarCore
 
-/// The defaults of a container: those of containerd (its package `oci`), but without raw packets.
+/// The container defaults. They follow containerd's `oci` package, except that raw sockets are not allowed.
 enum SpecDefaults {
-    /// Thirteen capabilities: enough for programs that start as root and then drop it, too few to leave the container. With
-    /// `CAP_NET_RAW` a container could send packets in the name of its neighbours; ping works without it
+    /// The default capabilities: enough for a process to start as root and drop privileges, but not to escape.
+    ///
+    /// `CAP_NET_RAW` is omitted because it would let a container spoof its neighbours. ping works without it
     /// (``networkSettings``).
     static let capabilities = [
         "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FSETID", "CAP_FOWNER", "CAP_MKNOD", "CAP_SETGID",
@@ -14,8 +15,8 @@ enum SpecDefaults {
     /// For images that set no PATH.
     static let path = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-    /// Old programs loop over all descriptors up to the soft limit, or use select(2), which ends at 1024. Databases and
-    /// servers raise it to the hard limit. Both are systemd's defaults.
+    /// systemd's defaults. The soft limit is low because old software loops over every descriptor or uses select(2),
+    /// which stops at 1024. Databases and servers raise it to the hard limit.
     static let openFiles = (soft: UInt64(1024), hard: UInt64(524_288))
 
     static func openFiles(_ host: HostFacts) -> OCISpecification.Rlimit {
@@ -23,16 +24,16 @@ enum SpecDefaults {
         return OCISpecification.Rlimit(type: "RLIMIT_NOFILE", hard: most, soft: min(openFiles.soft, most))
     }
 
-    /// Where a container with `init` has the init program, as with Docker.
+    /// The path of the init binary inside a container that uses `init`, as in Docker.
     static let initProgram = "/sbin/docker-init"
-    /// The init program on the node: of the package `tini`, statically linked, so that it runs with any image.
+    /// The host's init binary, from the `tini` package. It is statically linked, so it works with any image.
     static let initSource = "/usr/bin/tini-static"
 
-    /// Processes and threads of a container without a limit of its own: above what most programs have, and a fork bomb
-    /// leaves the node usable.
+    /// The default limit on processes and threads. It suits most applications, and keeps the node usable during a fork
+    /// bomb.
     static let pids: Int64 = 4096
 
-    /// Of the container's network namespace: a user other than root can use port 80, and ping.
+    /// The sysctls that let a non-root user bind low ports, such as 80, and use ping.
     static let networkSettings = [
         "net.ipv4.ip_unprivileged_port_start": "0", "net.ipv4.ping_group_range": "0 2147483647",
     ]
@@ -58,8 +59,8 @@ enum SpecDefaults {
         for name in service.capabilities.add where !names.contains(name) {
             guard available.contains(name) else {
                 throw SpecError(
-                    description: "service \(service.name): capabilities.add: cannot add \(name), as "
-                        + "the daemon does not have it; grant it to the daemon, or leave it out"
+                    description: "service \(service.name): capabilities.add: cannot add \(name) because "
+                        + "the daemon does not have it; grant it to the daemon, or remove it from the list"
                 )
             }
             names.append(name)

@@ -1,6 +1,6 @@
 package import StellarCore
 
-/// The input of a container's specification. No clock or host is read: equal input gives an equal specification.
+/// The complete input for building an OCI spec. Equal inputs always produce equal specs.
 package struct SpecInput: Sendable {
     /// The container's id, which is also its host name if the service has none.
     package var id: String
@@ -12,16 +12,16 @@ package struct SpecInput: Sendable {
     package var user: ImageUser
     /// The file that a network namespace is bound to; nil gives the container a new one with loopback only.
     package var networkNamespace: String?
-    /// Bound over /etc/hosts.
+    /// The file to mount at /etc/hosts.
     package var hostsFile: String?
-    /// Bound over /etc/hostname.
+    /// The file to mount at /etc/hostname.
     package var hostnameFile: String?
-    /// Bound over /etc/resolv.conf.
+    /// The file to mount at /etc/resolv.conf.
     package var resolvConf: String?
     package var host: HostFacts
-    /// The devices that the container gets: all of the node for a privileged one, and those of the service.
+    /// The service's devices, plus all of the node's devices if the container is privileged.
     package var devices: [OCISpecification.Device]
-    /// What the container may do with the service's devices.
+    /// The cgroup rules for the service's devices.
     package var deviceRules: [OCISpecification.DeviceRule]
 
     package init(

@@ -43,7 +43,7 @@ enum SpecMounts {
             ),
             .init("/dev/mqueue", type: "mqueue", source: "mqueue", options: ["nosuid", "noexec", "nodev"]),
             .init("/sys", type: "sysfs", source: "sysfs", options: ["nosuid", "noexec", "nodev", access]),
-            // Programs that size themselves (the JVM, Go) read their limits here.
+            // Runtimes that size themselves, such as the JVM and Go, read their limits here.
             .init(
                 "/sys/fs/cgroup",
                 type: "cgroup",
@@ -51,17 +51,17 @@ enum SpecMounts {
                 options: ["nosuid", "noexec", "nodev", "relatime", access]
             ),
         ]
-        // Images have files in /run (MySQL its folder for the socket), so it is hidden only where nobody could write there.
+        // Images ship files in /run, such as MySQL's socket directory, so use a tmpfs only if the root is read-only.
         guard input.service.readOnly else { return mounts }
         let options = ["nosuid", "strictatime", "mode=755", "size=65536k"]
         return mounts + [.init("/run", type: "tmpfs", source: "tmpfs", options: options)]
     }
 
-    /// The files that each container has of its own.
+    /// The files of which each container gets a private copy.
     static let ownFiles = ["/etc/hosts", "/etc/hostname", "/etc/resolv.conf"]
 
     private static func files(_ input: SpecInput) -> [OCISpecification.Mount] {
-        // A container's own copies: programs edit them (VPN clients, test suites).
+        // The copies are writable, because some software (VPN clients, test suites) edits them.
         let access = input.service.readOnly ? "ro" : "rw"
         let sources = [input.hostsFile, input.hostnameFile, input.resolvConf]
         var files: [OCISpecification.Mount] = zip(ownFiles, sources).compactMap { destination, source in

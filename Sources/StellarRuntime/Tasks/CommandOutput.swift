@@ -4,21 +4,21 @@ import NIOPosix
 import StellarRPC
 import Synchronization
 
-/// Takes what a command prints, as fast as it comes, and keeps the end of it. Nothing is on a disk.
+/// Drains a command's output and keeps the last few kilobytes in memory.
 final class CommandOutput: Sendable {
     /// Enough for an error message with its context.
     private static let keptBytes = 4096
     /// The last bytes may arrive this long after the exit.
     private static let limit = TimeAmount.seconds(1)
 
-    /// Where a shim opens the pipe.
+    /// The path at which the shim opens the pipe.
     let path: String
-    /// This process's own end for writing: while it is open, the pipe has no end.
+    /// This process's write end, which prevents EOF while it is open.
     private let writer: Mutex<Int32?>
     private let channel: any Channel
     private let bytes: EventLoopFuture<[UInt8]>
 
-    /// - Throws: `RPCError` where this process has too many files open.
+    /// - Throws: `RPCError` if this process has too many open files.
     init() async throws {
         let pipe = try ShimPipe()
         path = ShimPipe.path(pipe.writer)
@@ -41,7 +41,7 @@ final class CommandOutput: Sendable {
         }
     }
 
-    /// What was printed, when the shim has closed its end.
+    /// Waits for the shim to close the pipe, and returns the captured output.
     func text() async -> String {
         closeWriter()
         let timer = channel.eventLoop.scheduleTask(in: Self.limit) { [channel] in channel.close(promise: nil) }

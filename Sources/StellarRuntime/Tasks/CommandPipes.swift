@@ -5,29 +5,29 @@ import NIOPosix
 import StellarRPC
 import Synchronization
 
-/// Both ends of a pipe, of which a shim opens one by its path. Nothing is on a disk.
+/// An anonymous pipe that a shim can open through `/proc`, which avoids a FIFO on disk.
 struct ShimPipe {
     var reader: Int32
     var writer: Int32
 
-    /// - Throws: `RPCError` where this process has too many files open.
+    /// - Throws: `RPCError` if this process has too many open files.
     init() throws {
         var ends: [Int32] = [-1, -1]
         let result = CStellar_pipe(&ends)
         guard result == 0 else {
-            throw RPCError(.resourceExhausted, "cannot make a pipe: \(String(cString: strerror(-result)))")
+            throw RPCError(.resourceExhausted, "cannot create a pipe: \(String(cString: strerror(-result)))")
         }
         (reader, writer) = (ends[0], ends[1])
     }
 
-    /// Where another process opens an end.
+    /// Returns the path at which another process can open one end.
     static func path(_ end: Int32) -> String { "/proc/\(getpid())/fd/\(end)" }
 }
 
-/// Takes what a command prints, no faster than it is read here.
-final class CommandPrinter: Sendable {
+/// Reads a command's output, with backpressure.
+final class CommandOutputReader: Sendable {
     let path: String
-    /// This process's own end for writing: while it is open, the pipe has no end.
+    /// This process's write end, which prevents EOF while it is open.
     private let writer: Mutex<Int32?>
     private let channel: any Channel
     private let reader: ByteReader
@@ -50,7 +50,7 @@ final class CommandPrinter: Sendable {
         }
     }
 
-    /// The shim has opened its end.
+    /// Call this once the shim has opened its end.
     func started() {
         writer.withLock { writer in
             if let writer { Glibc.close(writer) }
@@ -70,11 +70,11 @@ final class CommandPrinter: Sendable {
     }
 }
 
-/// Gives a command its input, no faster than it takes it.
+/// Writes a command's input, with backpressure.
 final class CommandInput: Sendable {
     let path: String
-    /// This process's own end for reading. A shim opens its one a moment after it has reported the start; without any, what is
-    /// written would be lost.
+    /// This process's read end. The shim opens its own just after it reports the start, and input written while there
+    /// is no reader would be lost.
     private let reader: Mutex<Int32?>
     private let channel: any Channel
 
@@ -91,7 +91,7 @@ final class CommandInput: Sendable {
         }
     }
 
-    /// Waits while the command reads nothing. Cancelling the task closes the pipe.
+    /// Writes to the command, waiting while the pipe is full. Cancelling the task closes the pipe.
     func write(_ bytes: ByteBuffer) async throws {
         try await withTaskCancellationHandler {
             try await channel.writeAndFlush(bytes)
@@ -100,7 +100,7 @@ final class CommandInput: Sendable {
         }
     }
 
-    /// The command finds the end when it has read what was written.
+    /// Closes the input. The command sees EOF after reading the buffered bytes.
     func end() { channel.close(promise: nil) }
 
     func close() {

@@ -4,7 +4,7 @@ import StellarSystem
 
 /// The control group of a container's task, read from the kernel.
 ///
-/// It exists from the task's create to its delete, so it can still be read when the process has ended.
+/// The cgroup exists until the task is deleted, so it can still be read after the process exits.
 package struct ContainerCgroup: Sendable {
     private let unified: String
     /// Version 1 has a hierarchy for each controller.
@@ -60,19 +60,19 @@ package struct ContainerCgroup: Sendable {
         }
     }
 
-    /// What a container uses.
+    /// A container's resource usage.
     package struct Usage: Sendable, Hashable {
         /// CPU time since its start, in nanoseconds.
         package var cpu: UInt64
-        /// Bytes, without files that the kernel keeps in memory and can drop.
+        /// The memory usage in bytes, excluding reclaimable page cache.
         package var memory: UInt64
-        /// Bytes; nil without a limit.
+        /// The memory limit in bytes, or nil if there is none.
         package var memoryLimit: UInt64?
-        /// Processes and threads.
+        /// The number of processes and threads.
         package var processes: UInt64
     }
 
-    /// - Returns: nil if there is no group.
+    /// Returns the current usage, or nil if the cgroup does not exist.
     package func usage() -> Usage? {
         if let stat = ProcFile.read("\(unified)/cpu.stat") {
             let held = Self.number(in: "\(unified)/memory.current") ?? 0
@@ -90,13 +90,13 @@ package struct ContainerCgroup: Sendable {
         return Usage(
             cpu: time,
             memory: held - min(files, held),
-            // Without a limit it is the largest multiple of a page.
+            // cgroup v1 reports "no limit" as the largest multiple of the page size.
             memoryLimit: Self.number(in: "\(memory)/memory.limit_in_bytes").flatMap { $0 < 1 << 62 ? $0 : nil },
             processes: Self.number(in: "\(pids)/pids.current") ?? 0
         )
     }
 
-    /// - Returns: nil for `max`, and without the file.
+    /// Reads a number from a file. Returns nil for `max` or a missing file.
     private static func number(in path: String) -> UInt64? {
         ProcFile.read(path).flatMap { UInt64($0.prefix { $0 != "\n" }) }
     }

@@ -5,7 +5,7 @@ import StellarCore
 import StellarRPC
 import SwiftProtobuf
 
-/// A command to run beside a container's process.
+/// A command to execute in a running container.
 package struct ContainerCommand: Sendable, Hashable {
     package var arguments: [String]
     /// `USER[:GROUP]`, names or numbers; nil is the user of the container.
@@ -33,9 +33,9 @@ package struct RunningCommand: Sendable {
     fileprivate let container: String
     fileprivate let name: String
     fileprivate let input: CommandInput?
-    fileprivate let output: CommandPrinter
-    /// With a terminal there is one output alone.
-    fileprivate let error: CommandPrinter?
+    fileprivate let output: CommandOutputReader
+    /// Nil with a terminal, which merges standard error into standard output.
+    fileprivate let error: CommandOutputReader?
 
     /// The next bytes of standard output; nil at its end.
     package func nextOutput() async throws -> ByteBuffer? { try await output.next() }
@@ -45,7 +45,7 @@ package struct RunningCommand: Sendable {
 
     package func write(_ bytes: ByteBuffer) async throws { try await input?.write(bytes) }
 
-    /// The command finds the end of its input.
+    /// Closes the command's standard input.
     package func endInput() async throws {
         input?.end()
         var request = ContainerdTasksCloseIORequest()
@@ -73,9 +73,7 @@ package struct RunningCommand: Sendable {
         }
     }
 
-    /// Waits for its end.
-    ///
-    /// - Returns: the exit status.
+    /// Waits for the command to exit and returns its exit status.
     package func status() async throws -> UInt32 {
         while true {
             if let status = try await runtime.waitForCommand(name, in: container, timeout: .seconds(3600)) {
@@ -86,15 +84,17 @@ package struct RunningCommand: Sendable {
 }
 
 extension ContainerRuntime {
-    /// Runs a command beside a container's process during `body`. It has the same capabilities and limits, and unless it says
-    /// otherwise the same user, environment and folder. Nothing of it is left: what it started in the background ends with it,
-    /// unless that has a session of its own.
+    /// Executes a command in a running container for the duration of `body`.
+    ///
+    /// The command has the container's capabilities and limits and, by default, its user, environment and working
+    /// directory. Its background processes are killed with it, unless they started a new session.
     ///
     /// - Parameters:
-    ///   - name: the name of the command among those of the container.
-    ///   - authorize: throws to refuse the command. It is called again once the command is bound to the container's task,
-    ///     so a container that replaces the checked one never runs the command.
-    /// - Throws: `RPCError`; notFound if the container does not run, or the program cannot be run; the error of `body`.
+    ///   - name: The exec ID, which must be unique in the container.
+    ///   - authorize: Throws to refuse the command. It is called again once the command is bound to the container's
+    ///     task, so a container that replaces the checked one never runs the command.
+    /// - Throws: The error from `body`, or `RPCError` (`notFound` if the container is not running or the command cannot
+    ///   be executed).
     package func withCommand<Result: Sendable>(
         _ command: ContainerCommand,
         in id: String,
@@ -103,9 +103,9 @@ extension ContainerRuntime {
         _ body: (RunningCommand) async throws -> Result
     ) async throws -> Result {
         try await authorize()
-        let output = try await CommandPrinter()
+        let output = try await CommandOutputReader()
         defer { output.close() }
-        let error = command.terminal == nil ? try await CommandPrinter() : nil
+        let error = command.terminal == nil ? try await CommandOutputReader() : nil
         defer { error?.close() }
         let input = command.hasInput ? try await CommandInput() : nil
         defer { input?.close() }
@@ -141,15 +141,15 @@ extension ContainerRuntime {
         }
     }
 
-    /// Ends the commands that earlier processes of the daemon ran, and left when they were killed. Nobody reads what they print.
-    package func endLeftCommands() async throws {
+    /// Kills the commands that previous daemon processes left running.
+    package func killOrphanedCommands() async throws {
         for container in try await containers(filters: []) where container.task != nil {
-            // One that ends meanwhile takes its commands with it.
-            try? await endLeftCommands(in: container.id)
+            // Ignore errors: a container that exits in the meantime takes its commands with it.
+            try? await killOrphanedCommands(in: container.id)
         }
     }
 
-    private func endLeftCommands(in id: String) async throws {
+    private func killOrphanedCommands(in id: String) async throws {
         var request = ContainerdTasksListPidsRequest()
         request.containerID = id
         let found: ContainerdTasksListPidsResponse = try await call(
@@ -163,19 +163,19 @@ extension ContainerRuntime {
         }
     }
 
-    /// The name of the command that a process is: `exec_id` (1) in containerd's ProcessDetails of runc.
+    /// Returns a process's exec ID, which is field 1 (`exec_id`) of runc's `ProcessDetails`.
     private static func command(of process: ContainerdTaskProcessInfo) -> String? {
         var reader = ProtobufReader(ByteBuffer(bytes: process.info.value))
         while let field = try? reader.next() { if field.number == 1 { return try? field.string() } }
         return nil
     }
 
-    /// Also where the task that ran it was cancelled: nobody else would end the command.
+    /// Kills and deletes a command, even if the calling task is cancelled.
     private func end(_ name: String, in id: String, _ pid: UInt32?) async {
         await Task { try? await endCommand(name, in: id, pid: pid) }.value
     }
 
-    /// The OCI specification of the container's own process, changed as the command says.
+    /// Returns the container's OCI process spec with the command's overrides applied.
     private func processSpecification(of id: String, for command: ContainerCommand) async throws -> Google_Protobuf_Any
     {
         var members = try await processMembers(of: id, running: command.arguments)

@@ -5,14 +5,13 @@ import StellarRPC
 import StellarSystem
 import SwiftProtobuf
 
-/// What became of a command in a container.
+/// The result of a command that ran in a container.
 package struct CommandResult: Sendable, Hashable {
-    /// The exit status; nil if it did not end in time and was killed.
+    /// The exit status, or nil if the command timed out and was killed.
     package var status: UInt32?
-    /// The end of what it printed, at most 4 KiB.
+    /// The last 4 KiB of the command's output.
     package var output: String
 
-    /// Makes a result.
     package init(status: UInt32?, output: String) {
         self.status = status
         self.output = output
@@ -20,15 +19,16 @@ package struct CommandResult: Sendable, Hashable {
 }
 
 extension ContainerRuntime {
-    /// Runs a command beside a container's process, with the same user, environment, folder, capabilities and limits, and waits for
-    /// it. Nothing of it is left: what it started in the background ends with it, unless that has a session of its own.
+    /// Executes a command in a running container and waits for it to exit.
+    ///
+    /// The command has the container's user, environment, working directory, capabilities and limits. Its background
+    /// processes are killed with it, unless they started a new session.
     ///
     /// - Parameters:
-    ///   - name: the name of the command among those of the container. One of that name that is still there, from before a crash,
-    ///     is ended first.
-    ///   - timeout: from its start on.
-    /// - Returns: status 127 for a program that cannot be run, with the reason as its output.
-    /// - Throws: `RPCError`; notFound if the container does not run.
+    ///   - name: The exec ID. A command with this ID left over from a crash is killed first.
+    ///   - timeout: The timeout, measured from the command's start.
+    /// - Returns: The result. If the command cannot be executed, the status is 127 and the output is the reason.
+    /// - Throws: `RPCError` (`notFound` if the container is not running).
     package func run(
         _ command: [String],
         in id: String,
@@ -59,10 +59,10 @@ extension ContainerRuntime {
         }
     }
 
-    /// What a shell returns for a command that it does not find.
+    /// The shell's exit status for "command not found".
     private static let notRunnable: UInt32 = 127
 
-    /// `container "a.b.0": OCI runtime exec failed: exec failed: unable to start …: exec: "x": executable file not found` is about x.
+    /// Strips runc's prefixes from an exec error, leaving a reason such as `exec: "x": executable file not found`.
     static func reason(_ message: String) -> String {
         guard let range = message.firstRange(of: "container process: ") else { return message }
         return String(message[range.upperBound...])
@@ -78,7 +78,7 @@ extension ContainerRuntime {
         let document = try JSONReader.read(try secrets?.resolve(stored, container: id) ?? stored, maximumSize: .max)
         guard case .object(let parts) = document.value, let process = parts.first(where: { $0.name == "process" }),
             case .object(var members) = process.node.value
-        else { throw RPCError(.failedPrecondition, "container \"\(id)\" has no process to run a command beside") }
+        else { throw RPCError(.failedPrecondition, "container \"\(id)\" has no process to exec into") }
         members.removeAll { ["terminal", "commandLine"].contains($0.name) }
         guard !command.isEmpty else { return members }
         members.removeAll { $0.name == "args" }
@@ -128,9 +128,9 @@ extension ContainerRuntime {
         }
     }
 
-    /// Ends a command and what it started, and has the shim forget it.
+    /// Kills a command and its background processes, and deletes it from the shim.
     ///
-    /// - Parameter pid: nil where it is not known.
+    /// - Parameter pid: The command's process ID, if known.
     func endCommand(_ name: String, in id: String, pid: UInt32?, hasEnded: Bool = false) async throws {
         if !hasEnded {
             var request = ContainerdTasksKillRequest()
@@ -146,7 +146,7 @@ extension ContainerRuntime {
         }
     }
 
-    /// runc gives each command a session (setsid(2)), which what it starts in the background stays in.
+    /// Kills a command's background processes. They share the session that runc creates for each command (setsid(2)).
     private func killSession(_ session: Int32, of id: String) {
         for process in ContainerCgroup(namespace: namespace, id: id).processes() where process != session {
             // After the name: state, parent, group, session (proc_pid_stat(5)).

@@ -7,18 +7,18 @@ import SwiftProtobuf
 
 extension ContainerRuntime {
     static let sigkill = SIGKILL
-    /// The kernel holds a process that survives SIGKILL for this long (a dead network file system); a longer wait does
-    /// not help.
+    /// How long to wait after SIGKILL. A process that survives this long is stuck in the kernel, for example on a dead
+    /// network file system.
     private static let killTimeout = Duration.seconds(10)
 
-    /// Stops a container's task: sends the signal, waits for the grace period, sends SIGKILL to every process, deletes
-    /// the task.
+    /// Stops and deletes a container's task. Sends `signal`, then sends SIGKILL to every process after the grace
+    /// period.
     ///
     /// - Parameters:
-    ///   - signal: nil is the image's stop signal, or SIGTERM.
-    ///   - grace: the longest wait for the process to end.
-    /// - Returns: the process's exit status; nil if there was no task.
-    /// - Throws: `RPCError`; deadlineExceeded if SIGKILL does not end it.
+    ///   - signal: The signal, or nil for the image's stop signal, which defaults to SIGTERM.
+    ///   - grace: The maximum time to wait for the process to exit.
+    /// - Returns: The exit status, or nil if there was no task.
+    /// - Throws: `RPCError` (`deadlineExceeded` if the process survives SIGKILL).
     @discardableResult
     package func stop(_ id: String, signal: Int32? = nil, grace: Duration) async throws -> ExitStatus? {
         if let ended = try await stopTask(id, signal: signal, grace: grace) { return ended }
@@ -26,7 +26,7 @@ extension ContainerRuntime {
         return nil
     }
 
-    /// ``stop(_:signal:grace:)`` without repairs after a crash.
+    /// Like ``stop(_:signal:grace:)``, but without crash recovery.
     func stopTask(_ id: String, signal: Int32?, grace: Duration) async throws -> ExitStatus? {
         guard let process = try await taskProcess(id) else { return nil }
         switch process.status {
@@ -36,7 +36,7 @@ extension ContainerRuntime {
             // The process has not started, so it cannot handle a signal.
             break
         case .paused, .pausing:
-            // A frozen process takes no signal, not even SIGKILL under cgroup v1.
+            // A frozen process does not receive signals, not even SIGKILL under cgroup v1.
             try await resume(id)
             if try await signalAndWait(id, signal: signal, grace: grace) { return try await deleteTask(id) }
         default:
@@ -48,16 +48,14 @@ extension ContainerRuntime {
         } catch  where says(error, .deadlineExceeded) {
             throw RPCError(
                 .deadlineExceeded,
-                "container \"\(id)\": process \(process.pid) still exists after SIGKILL; the kernel holds it, see "
-                    + "/proc/\(process.pid)/stack"
+                "container \"\(id)\": process \(process.pid) still exists after SIGKILL; "
+                    + "it is blocked in the kernel, see /proc/\(process.pid)/stack"
             )
         }
         return try await deleteTask(id)
     }
 
-    /// Sends the signal and waits for the process's end, at most the grace period.
-    ///
-    /// - Returns: whether the process has ended.
+    /// Sends the signal and returns whether the process exits within the grace period.
     private func signalAndWait(_ id: String, signal: Int32?, grace: Duration) async throws -> Bool {
         guard grace > .zero else { return false }
         let number: Int32
@@ -67,7 +65,7 @@ extension ContainerRuntime {
             _ = try await wait(id, timeout: grace)
             return true
         } catch  where says(error, .deadlineExceeded) {
-            logger.debug("container still runs after its grace period", metadata: ["id": "\(id)", "grace": "\(grace)"])
+            logger.debug("container still running after grace period", metadata: ["id": "\(id)", "grace": "\(grace)"])
             return false
         }
     }
@@ -78,7 +76,8 @@ extension ContainerRuntime {
         return SignalName.number(record?.labels[Self.stopSignalLabel] ?? "") ?? SIGTERM
     }
 
-    /// Sends a signal to a container's process, or to all of its processes. A process that has ended is no error.
+    /// Sends a signal to a container's main process, or to all its processes. Succeeds if the process has already
+    /// exited.
     package func kill(_ id: String, signal: Int32, all: Bool = false) async throws {
         var request = ContainerdTasksKillRequest()
         request.containerID = id
@@ -106,7 +105,7 @@ extension ContainerRuntime {
         }
     }
 
-    /// Waits for the end of a container's process, also across restarts of containerd.
+    /// Waits for a container's process to exit, even across containerd restarts.
     ///
     /// - Returns: its exit status; nil if there is no task.
     /// - Throws: `RPCError`; deadlineExceeded after `timeout`.
@@ -140,11 +139,11 @@ extension ContainerRuntime {
         (error as? RPCError)?.code == .unavailable || isShimGone(error)
     }
 
-    /// Half a minute in all. A restart of containerd takes a second or two, longer with many containers.
+    /// Retries for 30 seconds in total. containerd restarts in a second or two, or longer with many containers.
     private static let maximumReconnects = 120
     private static let reconnectPause = Duration.milliseconds(250)
 
-    /// Deletes a task that has ended.
+    /// Deletes a task whose process has exited.
     ///
     /// - Returns: its exit status; nil if there was none.
     func deleteTask(_ id: String) async throws -> ExitStatus? {
@@ -163,20 +162,21 @@ extension ContainerRuntime {
             } catch  where says(error, .notFound) {
                 return nil
             } catch  where Self.isShimGone(error) && failures < Self.maximumRacesLost {
-                // Another delete of this task was first; the retry gets notFound.
+                // A concurrent delete won the race. The retry gets notFound.
                 failures += 1
                 try await ContinuousClock().sleep(for: Self.racePause)
             }
         }
     }
 
-    /// Whether the shim ended. With concurrent deletes of one task it responds to the first and ends; the others lose
-    /// their connection.
+    /// Whether the shim exited. If a task is deleted concurrently, the shim answers the first request and exits, which
+    /// closes the other connections.
     private static func isShimGone(_ error: any Error) -> Bool {
         (error as? RPCError)?.message.contains("ttrpc: closed") == true
     }
 
-    /// Two seconds in all; the first delete needs some ten milliseconds to remove the task from the list.
+    /// Retries for two seconds in total. The winning delete needs tens of milliseconds to remove the task from the
+    /// list.
     private static let maximumRacesLost = 40
     private static let racePause = Duration.milliseconds(50)
 }

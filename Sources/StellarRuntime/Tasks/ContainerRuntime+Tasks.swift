@@ -42,11 +42,12 @@ extension ContainerRuntime {
         return pid
     }
 
-    /// Sets up a container's process without running it: shim, namespaces, mounts and cgroups are made. The network
-    /// namespace may still be empty. Safe to repeat; a task that has ended is replaced.
+    /// Creates a container's task (shim, namespaces, mounts and cgroups) without starting its process.
+    ///
+    /// The network namespace does not have to be configured yet. Idempotent, but replaces a task that has exited.
     ///
     /// - Parameters:
-    ///   - writer: the program that writes the log. Without it, the shim writes a log that has no timestamps or size limit.
+    ///   - writer: the log writer. Without it, the shim writes a log that has no timestamps or size limit.
     ///   - hasTerminal: must be true if the container's specification asks for a terminal.
     /// - Returns: the process id in the node's pid namespace.
     @discardableResult
@@ -78,17 +79,19 @@ extension ContainerRuntime {
             return try await takeOver(request)
         } catch {
             let message = (error as? RPCError)?.message ?? ""
-            // The first runtime starts no program for a log: a container of an earlier release can have it.
+            // Runtime v1, which containers from earlier releases may use, does not support log writers.
             if writer != nil, message.contains("namespace is required") {
                 return try await createTask(id, log: log, hasTerminal: hasTerminal)
             }
-            guard let bundle = LeftBundle(inError: message, container: id, namespace: namespace) else { throw error }
+            guard let bundle = OrphanedBundle(inError: message, container: id, namespace: namespace) else {
+                throw error
+            }
             guard try await clear(bundle, of: id) else { return try await takeOver(request) }
             return try await requestTask(request)
         }
     }
 
-    /// The existing task, if it has not ended; otherwise a new one in its place.
+    /// Reuses the existing task, or replaces it if it has exited.
     private func takeOver(_ request: ContainerdTasksCreateTaskRequest) async throws -> UInt32 {
         guard let present = try await taskProcess(request.containerID) else { return try await requestTask(request) }
         guard present.status == .stopped else { return present.pid }
@@ -108,7 +111,8 @@ extension ContainerRuntime {
 
     /// Runs the process that ``createTask(_:log:)`` has set up. Safe to repeat.
     ///
-    /// - Throws: `RPCError`; notFound without a task; runc's error for a program that cannot run (its task is deleted).
+    /// - Throws: `RPCError`: `notFound` if there is no task, or runc's error if the command cannot be executed. In that
+    ///   case the task is deleted.
     package func startTask(_ id: String) async throws {
         var request = ContainerdTasksStartRequest()
         request.containerID = id
@@ -120,11 +124,11 @@ extension ContainerRuntime {
                 naming: "container \"\(id)\""
             )
         } catch {
-            // Started before a crash: it runs, or has ended.
+            // The task may have been started before a crash.
             let status = try? await taskProcess(id)?.status
             if status == .running || status == .paused { return }
             if says(error, .notFound) || says(error, .unavailable) || says(error, .cancelled) { throw error }
-            // A task whose program cannot run is useless and blocks the next attempt.
+            // Delete the failed task, because it would block the next attempt.
             _ = try? await stop(id, signal: Self.sigkill, grace: .zero)
             throw error
         }
@@ -138,7 +142,7 @@ extension ContainerRuntime {
         (path, "/." + path)
     }
 
-    /// Creates the log file and its folders, which the shim expects to exist.
+    /// Creates the log file and its parent directories, which the shim expects to exist.
     private func makeLog(_ path: String) async throws {
         guard path.hasPrefix("/"), !path.contains("%") else {
             throw RPCError(.invalidArgument, "log file \"\(path)\": the path must be absolute, without \"%\"")
@@ -156,6 +160,6 @@ extension ContainerRuntime {
         }
     }
 
-    /// A service's output is not for every user of the node.
+    /// Logs can be sensitive, so they are not world-readable.
     private static let logMode: mode_t = 0o640
 }

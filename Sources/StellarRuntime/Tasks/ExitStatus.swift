@@ -1,18 +1,18 @@
 package import FoundationEssentials
 
-/// How a container's process ended.
+/// The exit status of a container's process.
 package struct ExitStatus: Sendable, Hashable {
-    /// 0 to 255: the process's exit code, or 128 + the signal that ended it. Also 255 if the shim was lost.
+    /// The exit code (0 to 255), or 128 plus the signal number if the process was killed. 255 can also mean that the
+    /// shim was lost.
     package var code: UInt32
-    /// When.
+    /// The time the process exited.
     package var exitedAt: Date
 
-    /// Makes a status.
     package init(code: UInt32, exitedAt: Date) {
         self.code = code
         self.exitedAt = exitedAt
     }
 
-    /// The signal that ended the process, by the shell's convention; nil for a normal exit.
+    /// The signal that killed the process, by the shell's convention, or nil for a normal exit.
     package var signal: Int32? { code > 128 && code < 128 + 65 ? Int32(code) - 128 : nil }
 }

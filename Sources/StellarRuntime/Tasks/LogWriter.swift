@@ -1,20 +1,20 @@
-/// `stellar-log`, which writes what a container prints into its log: with times, and not more than fits.
+/// The settings for `stellar-log`, which writes a container's output to timestamped, size-limited log files.
 ///
-/// A shim starts it for its container, so it goes on without the daemon and without containerd.
+/// The container's shim starts it, so it keeps running while the daemon or containerd is down.
 package struct LogWriter: Sendable, Hashable {
-    /// The absolute path of the program.
+    /// The absolute path of the binary.
     package var program: String
-    /// The bytes of a file of the log.
+    /// The maximum size of each log file, in bytes.
     package var maximumBytes: UInt64
-    /// The number of files.
+    /// The maximum number of log files.
     package var maximumFiles: Int
 
-    /// Creates a writer.
     package init(program: String, maximumBytes: UInt64, maximumFiles: Int) {
         (self.program, self.maximumBytes, self.maximumFiles) = (program, maximumBytes, maximumFiles)
     }
 
-    /// Where a task's output goes: containerd makes arguments of the query (binary logging, runtime/v2 of containerd).
+    /// Returns the task's log URI. containerd passes the query items as arguments (binary logging, containerd's
+    /// runtime/v2).
     func address(of log: String) -> String {
         "binary://\(Self.escaped(program))?path=\(Self.escaped(log))&size=\(maximumBytes)&files=\(maximumFiles)"
     }

@@ -6,17 +6,18 @@ import StellarCore
 import StellarRPC
 import StellarSystem
 
-/// A process of containerd's runtime shim, as /proc shows it (proc(5)).
+/// A containerd shim process, found through /proc (proc(5)).
 ///
-/// containerd runs the shim's program for three purposes: to serve a task during its life, and briefly to `start` such
-/// a server and to `delete` its remains. The API shows none of this, and a crash of a client can leave it inconsistent:
-/// containerd 1.6 first removes a task from its list and then, for seconds on a busy machine, its resources (`delete`
-/// kills all processes under that id). If the call is cancelled in the middle, it forgets the server.
+/// containerd runs the shim binary as a long-lived server for each task, and briefly with `start` or `delete` to launch
+/// that server or clean up after it. The API does not expose these processes, and a client crash can leave them
+/// inconsistent. containerd 1.6 removes a task from its list before it frees the task's resources, which can take
+/// seconds on a busy node (`delete` kills all processes with that ID). If the call is cancelled partway, containerd
+/// loses track of the server.
 struct ShimProcess: Sendable, Hashable {
     enum Role: Sendable, Hashable {
-        /// Serves a task, or did.
+        /// The long-lived server for a task, which may already be gone.
         case server
-        /// `start` or `delete`: ends by itself.
+        /// A short-lived `start` or `delete` invocation.
         case passing
     }
 
@@ -26,10 +27,10 @@ struct ShimProcess: Sendable, Hashable {
     /// Its containerd runtime.
     let runtime: String
 
-    /// The prefix of a shim's program name.
+    /// The prefix of a shim's binary name.
     private static let program = "containerd-shim"
 
-    /// The shims of one containerd and namespace. Blocking: some microseconds for each process of the machine.
+    /// Lists the shims of one containerd and namespace. Blocks for a few microseconds per process on the host.
     static func all(namespace: String, address: String) -> [ShimProcess] {
         let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
         return names.compactMap { name in
@@ -46,7 +47,7 @@ struct ShimProcess: Sendable, Hashable {
             return arguments[index + 1]
         }
         guard value("-namespace") == namespace, value("-address") == address else { return nil }
-        // Shims of version 2 name the container; those of version 1 have its id as folder name.
+        // Runtime v2 shims have an `-id` flag. For v1 shims, the ID is the name of the working directory.
         guard let container = value("-id") ?? value("-workdir")?.pathParts.last else {
             return nil
         }
@@ -82,11 +83,12 @@ struct ShimProcess: Sendable, Hashable {
         return specification.annotations?[OCISpecification.containerAnnotation] == container ? .ours : .others
     }
 
-    /// A shim needs milliseconds to end; after this it is killed, which leaves only its socket file behind.
+    /// The time to wait before SIGKILL, which leaves only the socket file behind. A shim normally exits in
+    /// milliseconds.
     private static let grace = Duration.seconds(1)
     private static let pollInterval = Duration.milliseconds(10)
 
-    /// Ends it, with SIGKILL if SIGTERM does not.
+    /// Stops the shim with SIGTERM, and then SIGKILL if necessary.
     func end() async throws {
         guard kill(pid, SIGTERM) == 0 else { return }
         let clock = ContinuousClock()
@@ -100,7 +102,7 @@ struct ShimProcess: Sendable, Hashable {
 }
 
 extension ContainerRuntime {
-    /// containerd's own clean-up takes at most five seconds, twice; longer work does not end.
+    /// The maximum wait. containerd's own cleanup takes at most two steps of five seconds, so anything slower is stuck.
     private static let pendingWorkLimit = Duration.seconds(15)
     /// A server without a task may belong to a running create or delete; after this it is an orphan.
     private static let orphanAge = Duration.seconds(1)
@@ -118,10 +120,11 @@ extension ContainerRuntime {
         try await NIOThreadPool.singleton.runIfActive { shim.bundle() }
     }
 
-    /// Waits until containerd has finished the requests of a crashed client, and ends the shims that it forgot. Then
-    /// containerd's lists are complete. For the start after a crash: create no container meanwhile.
+    /// Waits for containerd to finish a crashed client's requests, and stops orphaned shims. Afterwards containerd's
+    /// lists are complete.
     ///
-    /// Shims with bundles of other clients stay: the clients may be making tasks with them.
+    /// Call this at startup, and do not create containers concurrently. Shims that belong to other clients are left
+    /// alone, because those clients may be creating tasks.
     package func waitForPendingWork() async throws {
         let clock = ContinuousClock()
         let start = clock.now
@@ -138,14 +141,14 @@ extension ContainerRuntime {
                 for shim in astray { try await end(shim) }
             } else if age >= Self.pendingWorkLimit {
                 let pids = astray.map { "\($0.pid)" }.joined(separator: ", ")
-                logger.warning("shims of containerd do not end", metadata: ["pids": "\(pids)"])
+                logger.warning("containerd shims did not exit", metadata: ["pids": "\(pids)"])
                 return
             }
             try await clock.sleep(for: Self.pendingWorkInterval)
         }
     }
 
-    /// Ends a container's shim that has no task; see ``ShimProcess``.
+    /// Stops a container's shim if it has no task. See ``ShimProcess``.
     func endOrphanedShim(_ id: String) async throws {
         let clock = ContinuousClock()
         let deadline = clock.now + Self.pendingWorkLimit
@@ -161,7 +164,7 @@ extension ContainerRuntime {
     }
 
     private func end(_ shim: ShimProcess) async throws {
-        logger.info("ending a shim without a task", metadata: ["id": "\(shim.container)", "pid": "\(shim.pid)"])
+        logger.info("stopping orphaned shim", metadata: ["id": "\(shim.container)", "pid": "\(shim.pid)"])
         try await shim.end()
     }
 }

@@ -2,17 +2,17 @@ import CStellarLinux
 import Glibc
 import StellarCore
 
-/// Gives files to the users of a ``UserMapping``, or back to those of the node. Blocking, and safe to repeat.
+/// Changes file owners into a ``UserMapping``'s ID range, or back to host IDs. Blocking and idempotent.
 ///
-/// containerd before 2.0 has no mounts that map ids, so the owners on the disk change. It follows no link.
+/// This is necessary because containerd before 2.0 has no ID-mapped mounts. Symlinks are never followed.
 struct OwnerShift {
-    /// Each level holds a descriptor and a frame.
+    /// The maximum directory depth. Each level uses a file descriptor and a stack frame.
     private static let maximumDepth = 256
 
-    /// The id of root afterwards.
+    /// The host ID that root has after the shift.
     private var base: UInt32
 
-    /// Shifts a volume, unless its folder shows that this is done.
+    /// Shifts a volume, unless the owner of its top directory shows that it is already shifted.
     static func shift(volume path: String, _ mapping: UserMapping, isMapped: Bool) throws(SpecError) {
         var status = stat()
         guard stat(path, &status) == 0, (status.st_uid &- mapping.hostID < UserMapping.size) != isMapped else { return }
@@ -27,7 +27,7 @@ struct OwnerShift {
         }
         let shift = OwnerShift(base: mapping.hostID)
         guard mount.type == "overlay" else { return try shift.shift(open(top, O_RDONLY | O_DIRECTORY | O_CLOEXEC), "") }
-        // Layers are `…/snapshots/NUMBER/fs`; the whole paths of many would be too long.
+        // Use relative layer paths (`NUMBER/fs`), because many absolute paths would exceed the option size limit.
         let parent = "/" + top.pathParts.dropLast(2).joined(separator: "/") + "/"
         let folder = CStellar_open_overlay(parent, mount.options.joined(separator: ",").replacing(parent, with: ""))
         guard folder >= 0 else {
@@ -39,7 +39,7 @@ struct OwnerShift {
         try shift.shift(folder, "")
     }
 
-    /// With `metacopy`, a new owner does not copy the content of a file (overlayfs.rst).
+    /// Adds the `metacopy` option, so that changing a file's owner does not copy its content (overlayfs.rst).
     static func mounts(_ root: [ContainerdMount]) -> [ContainerdMount] {
         root.map { mount in
             var mount = mount
@@ -48,7 +48,7 @@ struct OwnerShift {
         }
     }
 
-    /// Closes the folder, which changes after its content.
+    /// Shifts a directory's contents and then the directory itself, and closes its descriptor.
     private func shift(_ folder: Int32, _ path: String, depth: Int = 0) throws(SpecError) {
         guard folder >= 0, let stream = fdopendir(folder) else { throw failure(path) }
         defer { closedir(stream) }
@@ -69,7 +69,7 @@ struct OwnerShift {
         }
     }
 
-    /// As bytes: a name need not be UTF-8.
+    /// Returns the names as bytes, because they need not be UTF-8.
     private static func names(in stream: OpaquePointer) -> [[CChar]] {
         var names: [[CChar]] = []
         while let entry = readdir(stream), let field = entry.pointer(to: \.d_name) {

@@ -1,16 +1,17 @@
 import StellarCore
 
-/// Which ids of the node the users and groups of a container with `userns: auto` have (user_namespaces(7)).
+/// Maps the user and group IDs of a container with `userns: auto` to host IDs (user_namespaces(7)).
 ///
-/// The name of the app chooses the range. So it is the same on all nodes without any record, and volumes can move.
+/// The range is derived from the app's name. It is therefore the same on every node without being stored, so volumes
+/// can move between nodes.
 package struct UserMapping: Codable, Hashable, Sendable {
     package var containerID: UInt32 = 0
     package var hostID: UInt32
     package var size = Self.size
 
-    /// Up to `nobody`.
+    /// The number of mapped IDs, enough to include `nobody`.
     static let size: UInt32 = 1 << 16
-    /// 8,192 ranges above those of subuid(5), and below 2^31, which some programs take for negative.
+    /// Room for 8,192 ranges. They lie above those of subuid(5) and below 2^31, which some software treats as negative.
     static let hostIDs: Range<UInt32> = 0x4000_0000..<0x6000_0000
 
     package init(container id: String) {
@@ -20,25 +21,25 @@ package struct UserMapping: Codable, Hashable, Sendable {
         hostID = Self.hostIDs.lowerBound + number * Self.size % UInt32(Self.hostIDs.count)
     }
 
-    /// As uid_map and gid_map have it.
+    /// The mapping as a line of `uid_map` or `gid_map`.
     package var line: String { "\(containerID) \(hostID) \(size)\n" }
 }
 
 extension OCISpecification {
     /// Gives the container a user namespace.
     ///
-    /// - Parameter path: of the one that owns its network namespace; nil makes a new one.
+    /// - Parameter path: The user namespace that owns the container's network namespace, or nil to create a new one.
     mutating func map(_ mapping: UserMapping, path: String?) {
         linux.namespaces.append(Namespace(type: "user", path: path))
         (linux.uidMappings, linux.gidMappings) = ([mapping], [mapping])
-        // It may name only groups that it has.
+        // The range may contain only mapped groups.
         let ping = "net.ipv4.ping_group_range"
         if linux.sysctl?[ping] == SpecDefaults.networkSettings[ping] { linux.sysctl?[ping] = "0 \(mapping.size - 1)" }
     }
 }
 
 extension ImageUser {
-    /// The ids that the user has on the node.
+    /// Returns the user's host IDs.
     func onNode(_ mapping: UserMapping?) -> ImageUser {
         var user = self
         if let mapping {

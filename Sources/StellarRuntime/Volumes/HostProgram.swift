@@ -13,12 +13,12 @@ enum HostProgram {
     /// The pipes to and from a process, which opens them by their paths.
     struct Pipes: Sendable {
         let input: CommandInput
-        let output: CommandPrinter
+        let output: CommandOutputReader
 
         init() async throws {
             input = try await CommandInput()
             do {
-                output = try await CommandPrinter()
+                output = try await CommandOutputReader()
             } catch {
                 input.close()
                 throw error
@@ -54,14 +54,14 @@ enum HostProgram {
         try await run(name, command: [try path(of: name)] + arguments, input: input)
     }
 
-    /// Runs a program with its standard input and output connected to `pipes`.
+    /// Runs a binary with its standard input and output connected to `pipes`.
     static func run(_ name: String, _ arguments: [String], pipes: Pipes) async throws -> End {
         defer { pipes.processExited() }
         let script = "exec \"$@\" <\(pipes.input.path) >\(pipes.output.path)"
         return try await run(name, command: ["/bin/sh", "-c", script, "sh", try path(of: name)] + arguments, input: [])
     }
 
-    /// Runs a program, and passes its output to `body` as it arrives.
+    /// Runs a binary, and passes its output to `body` as it arrives.
     static func read(
         _ name: String,
         _ arguments: [String],

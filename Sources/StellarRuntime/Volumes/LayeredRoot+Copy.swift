@@ -2,18 +2,18 @@ import CStellarLinux
 import Glibc
 
 extension LayeredRoot {
-    /// Copies a folder with its content: owners, modes, times, extended attributes, links as they are. Devices and sockets are left
-    /// out.
+    /// Copies a directory tree, preserving owners, modes, times, extended attributes and symlinks. Skips devices and
+    /// sockets.
     ///
-    /// - Parameter target: an existing folder.
-    /// - Returns: false where the image has no such folder; the target is unchanged then.
+    /// - Parameter target: An existing directory.
+    /// - Returns: False, leaving the target unchanged, if the image has no such directory.
     func copy(_ path: String, to target: String) throws(SpecError) -> Bool {
         guard let folders = folders(path) else { return false }
         try copy(folders, to: target)
         return true
     }
 
-    /// - Parameter folders: those of the layers that merge into one, upper ones first.
+    /// - Parameter folders: The layer directories to merge, topmost first.
     private func copy(_ folders: [String], to target: String) throws(SpecError) {
         var copied: Set<String> = []
         var names: [String] = []
@@ -43,7 +43,7 @@ extension LayeredRoot {
         return lstat(path, &status) == 0
     }
 
-    /// - Returns: false for what is no regular file or pipe.
+    /// - Returns: False if the path is neither a regular file nor a FIFO.
     private func copyFile(_ path: String, to new: String) throws(SpecError) -> Bool {
         var status = stat()
         guard lstat(path, &status) == 0 else { throw Self.failure(path) }
@@ -69,13 +69,13 @@ extension LayeredRoot {
         var status = stat()
         guard lstat(path, &status) == 0, lchown(new, status.st_uid, status.st_gid) == 0 else { throw Self.failure(new) }
         copyExtendedAttributes(of: path, to: new)
-        // After the owner, whose change takes the set-user-id bit away.
+        // Set the mode after the owner, because chown clears the setuid bit.
         if status.st_mode & S_IFMT != S_IFLNK, chmod(new, status.st_mode & 0o7777) != 0 { throw Self.failure(new) }
         let times = [status.st_atim, status.st_mtim]
         guard utimensat(AT_FDCWD, new, times, AT_SYMLINK_NOFOLLOW) == 0 else { throw Self.failure(new) }
     }
 
-    /// Those that programs see. Not each file system has them all.
+    /// Copies the extended attributes that are visible in a container. The target file system may not support them all.
     private func copyExtendedAttributes(of path: String, to new: String) {
         let size = llistxattr(path, nil, 0)
         guard size > 0 else { return }

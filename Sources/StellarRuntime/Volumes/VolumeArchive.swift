@@ -28,7 +28,7 @@ package enum VolumeArchive {
         var before = stat()
         var after = stat()
         guard fstat(descriptor, &before) == 0, stat(folder, &after) == 0, before.st_ino == after.st_ino else {
-            throw Failure(description: "the volume was removed or replaced while it was read")
+            throw Failure(description: "the volume was removed or replaced while it was being read")
         }
     }
 

@@ -108,7 +108,7 @@ package struct VolumeFolders: Sendable {
     }
 
     /// Deletes directories of any depth, even if the calling task is cancelled.
-    package static func remove(_ paths: [String], describedAs name: String = "the data of a volume") async throws {
+    package static func remove(_ paths: [String], describedAs name: String = "the volume's data") async throws {
         guard !paths.isEmpty else { return }
         let end = try await Task { try await HostProgram.run("rm", ["-rf", "--one-file-system", "--"] + paths) }.value
         guard end.status == 0 else { throw SpecError(description: "cannot delete \(name): \(end.reason)") }

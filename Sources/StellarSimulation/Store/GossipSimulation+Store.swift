@@ -27,7 +27,7 @@ extension GossipSimulation {
         nodes[index].store?.clockError = error.inNanoseconds / 1_000_000
     }
 
-    /// Replaces a node's disk for its next life.
+    /// Replaces the disk that a node uses after its next restart.
     package mutating func replaceDisk(of index: Int, with disk: SimulatedDisk) {
         nodes[index].store?.disk = disk
         nodes[index].store?.setBacks += 1
@@ -35,7 +35,7 @@ extension GossipSimulation {
         stores?.ledger.replaced(disk, on: index, named: name)
     }
 
-    // MARK: Lives
+    // MARK: Start and crash
 
     func storeNow(_ index: Int) -> StoreTime {
         let error = nodes[index].store?.clockError ?? 0
@@ -65,7 +65,7 @@ extension GossipSimulation {
         }
     }
 
-    /// Ends a node's store. A transaction under way may have reached the disk.
+    /// Crashes a node's store. A transaction in progress may or may not have reached the disk.
     mutating func crashStore(_ index: Int) {
         guard nodes[index].store != nil else { return }
         if let transaction = nodes[index].store?.transaction, random.chance(0.5) { put(transaction, on: index) }
@@ -181,7 +181,7 @@ extension GossipSimulation {
         }
     }
 
-    /// Checks a watermark. A node whose disk was set back did have those writes before.
+    /// Checks a watermark. Skipped for a node whose disk was rolled back, because it once had those writes.
     private mutating func checkWatermark(of name: String, at index: Int, _ stamp: StoreStamp) {
         guard let node = self.index(named: name), let store = nodes[node].store, store.setBacks == 0,
             store.disk.vector[self.name(index)] < stamp

@@ -61,7 +61,7 @@ extension GossipSimulation {
         }
     }
 
-    /// Whether some running node has had no write of this node, and does not count it: no tombstone waits for it there.
+    /// Returns whether some running node has never seen a write from this node, and so keeps no tombstones for it.
     func isNewcomer(_ index: Int) -> Bool {
         up.compactMap { nodes[$0].store?.disk }.contains { disk in
             disk.vector[name(index)] == .zero && !disk.image.members.contains { $0.name == name(index) }

@@ -1,6 +1,6 @@
 package import StellarStore
 
-/// One node's store: the shipped machine, its disk, and the driver's state between the two.
+/// A node's store: the production state machine, a simulated disk, and the driver state between them.
 package struct SimulatedStore: Sendable {
     package internal(set) var machine: StoreMachine
     package internal(set) var disk: SimulatedDisk
@@ -12,7 +12,7 @@ package struct SimulatedStore: Sendable {
     var awaited: [Int] = []
     /// The error of its wall clock, in milliseconds.
     var clockError: Int64 = 0
-    /// How often it came back with another disk.
+    /// The number of times the node restarted with a replaced disk.
     var setBacks = 0
 }
 
@@ -37,12 +37,13 @@ package struct StoreSimulation: Sendable {
     package var configuration: StoreConfiguration
     /// The longest time of a transaction.
     package var diskDelay = Duration.milliseconds(4)
-    /// Milliseconds that the stores' clocks advanced in addition to the simulated time, so that weeks need no simulation.
+    /// Milliseconds that the stores' clocks advanced in addition to the simulated time, so that weeks need no
+    /// simulation.
     var passed: Int64 = 0
     package internal(set) var ledger = StoreLedger()
     var exchanges: [Int: SimulatedExchange] = [:]
     var nextExchange = 0
-    /// The longest time of an exchange.
+    /// The timeout for an exchange.
     static let exchangeLimit = Duration.seconds(30)
     /// The first wall clock time, in 2026.
     static let beginning: Int64 = 1_770_000_000_000

@@ -1,6 +1,6 @@
 import StellarStore
 
-/// An event of a cluster with stores, during writes and deletes of clients. See ``StoreScenario``.
+/// A fault applied to a cluster while clients write and delete records. See ``StoreScenario``.
 package enum StoreEpisode: Sendable, Hashable {
     case calm(Duration)
     /// Some nodes are cut off from the others; clients write on both sides.
@@ -19,7 +19,7 @@ package enum StoreEpisode: Sendable, Hashable {
     case clocks(Int, Duration)
     /// Some nodes are dead for hours, after writes that no other node has.
     case downtime(Int, hours: Int)
-    /// The same, and the other nodes forget them.
+    /// Like `downtime`, but the other nodes also forget the dead nodes.
     case forgotten(Int, hours: Int)
 
     init(nodes: Int, using random: inout SplitMix64) {
@@ -110,7 +110,7 @@ package enum StoreEpisode: Sendable, Hashable {
             simulation.replaceDisk(of: node, with: disk)
             if Bool.random(using: &random) { simulation.setClock(node, wrongBy: .seconds(-3600)) }
             bringBack(node, &simulation, &random)
-            // Writes before it can learn what it lost.
+            // Write before the node can learn which of its earlier writes it lost.
             for _ in 0..<3 { clients.write(at: node, &simulation, &random) }
         }
         clients.run(for: duration / 2, &simulation, &random)

@@ -32,7 +32,7 @@ package struct StoreLedger: Sendable {
     /// Whether entries may be quarantined: a node was down for too long, or came back with an old disk.
     var expectsQuarantine = false
 
-    /// By node and key, the latest entry that its disk has held since it last lost a part.
+    /// The newest entry that each node's disk has held for each key since it last lost data.
     var best: [Int: [StoreKey: StoreEntry]] = [:]
     /// Purged tombstones, which count as surviving writes.
     var forgotten: [StoreKey: StoreEntry] = [:]
@@ -75,7 +75,7 @@ package struct StoreLedger: Sendable {
         }
     }
 
-    /// Records that a node has another disk: writes that only it had are lost, and its clock starts from the new disk.
+    /// Records a disk replacement. Writes that only this node had are lost, and its clock restarts from the new disk.
     mutating func replaced(_ disk: SimulatedDisk, on node: Int, named name: String) {
         best[node] = Dictionary(disk.image.entries.map { ($0.key, $0) }) { first, _ in first }
         stamps[name] = nil

@@ -44,8 +44,7 @@ package struct StoreScenario: Sendable {
         self.random = random
     }
 
-    /// The shipped rules with shorter times. As with the shipped times, the tombstone age exceeds the error between two
-    /// clocks.
+    /// The production configuration with shorter durations. The tombstone lifetime still exceeds the clock skew.
     static var configuration: StoreConfiguration {
         var configuration = StoreConfiguration()
         configuration.probeAtRest = .seconds(5)

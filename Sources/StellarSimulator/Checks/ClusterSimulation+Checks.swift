@@ -227,7 +227,7 @@ extension ClusterSimulation {
             } else if container?.service != slot.service,
                 container.map({ SpecificationHash(of: $0.service) }) != SpecificationHash(of: slot.service)
             {
-                add(.missing, "\(slot.id) is not made from its newest form")
+                add(.missing, "\(slot.id) does not run its latest spec")
             } else if slot.service.network, (host.attached[slot.id.description] ?? nil) == nil {
                 add(.missing, "\(slot.id) has no address")
             }
@@ -239,7 +239,9 @@ extension ClusterSimulation {
         if let double = host.doubleAddress { add(.address, double) }
         for (id, address) in host.attached.sorted(by: { $0.key < $1.key }) {
             guard let address else { continue }
-            if !subnet(index).contains(address) { add(.address, "\(id) has \(address), of another node") }
+            if !subnet(index).contains(address) {
+                add(.address, "\(id) has \(address), which is in another node's subnet")
+            }
             if host.attached.contains(where: { $0.key > id && $0.value == address }) { add(.address, "\(address)") }
         }
         return found
@@ -351,7 +353,7 @@ extension ClusterSimulation {
             for slot in desired.assignment.entries.map(\.slot)
             where inspection.states["\(slot)"] != nil
                 && !lines.contains(where: { line in
-                    line.hasPrefix("\(slot) ") && line.contains("runs since")
+                    line.hasPrefix("\(slot) ") && line.contains("running since")
                 })
             {
                 add("\(slot): \(lines)")

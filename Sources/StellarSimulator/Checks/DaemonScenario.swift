@@ -77,7 +77,7 @@ package struct DaemonScenario: Sendable {
         var random = random
         let cluster = ClusterSimulation(seed: random.next(), directory: directory)
         cluster.gossip.network = network
-        // Leases require the nodes' clock rates to be within 10% of each other (Docs/Healing.md).
+        // Leases require the nodes' clock rates to be within 10% of each other (Docs/Internals/Protocols.md).
         var machines = SplitMix64(seed: seed)
         for _ in 0..<nodes { cluster.add(rate: .random(in: 0.96...1.04, using: &machines)) }
         var clients = SimulatedClients(seed: random.next(), focus: focus)

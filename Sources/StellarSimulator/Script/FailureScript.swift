@@ -1,6 +1,6 @@
 import StellarCore
 
-/// A user-written scenario: the nodes, their apps, and a timed list of failures and commands (Docs/Simulating.md).
+/// A user-written scenario: the nodes, their apps, and a timed list of failures and commands (`sctl simulate --help`).
 struct FailureScript: Sendable {
     struct Step: Sendable {
         var time: Duration

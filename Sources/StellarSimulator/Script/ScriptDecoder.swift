@@ -43,7 +43,7 @@ struct ScriptDecoder {
         script.apps = reader.list(fields, "apps", of: "apps").compactMap { app($0.node, $0.path) }
         for (text, place) in reader.strings(fields, "failing_images") {
             guard let image = ImageReference(text) else {
-                reader.report(place.path, at: place.node.offset, "is not the name of an image")
+                reader.report(place.path, at: place.node.offset, "is not a valid image name")
                 continue
             }
             script.failingImages.insert(image.description)
@@ -93,7 +93,7 @@ struct ScriptDecoder {
         do {
             guard case .string(let name) = node.value else { return try AppFile.decode(node) }
             if let bytes = file(name) { return try AppFile.parse(bytes) }
-            reader.report(path, at: node.offset, "cannot read \(name); paths begin in the folder of the scenario")
+            reader.report(path, at: node.offset, "cannot read \(name); paths are relative to the scenario's directory")
         } catch {
             for error in error.errors { reader.report(path, at: node.offset, "\(error)") }
         }
@@ -119,7 +119,7 @@ struct ScriptDecoder {
             return nil
         }
         if (fields.node("replicas") != nil) != (names[0] == "scale") {
-            report(fields, "replicas", "belongs to \"scale\", which needs it")
+            report(fields, "replicas", "is required for \"scale\", and is not allowed in other steps")
         }
         let time = reader.duration(fields, "at", in: .zero...Self.longest)
         return action(names[0], fields).map { .init(time: time ?? .zero, action: $0) }
@@ -137,7 +137,7 @@ struct ScriptDecoder {
             return reader.string(fields, name).map { .command(.scale($0, replicas: Int(count)), on: on) }
         default: break
         }
-        if on != nil { report(fields, "on", "belongs to create, scale and delete") }
+        if on != nil { report(fields, "on", "is only allowed with create, scale and delete") }
         if let change = FailureScript.NodeChange(rawValue: name) {
             return .nodes(change, Set(reader.strings(fields, name).flatMap { nodes($0.text, fields, name) }).sorted())
         }

@@ -95,14 +95,14 @@ final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulati
             let index = node ?? cluster.up.first ?? 0
             give(command, on: index) { [self] failure in
                 timeline.add(
-                    "\(command) \(failure.map { "failed: \($0.message)" } ?? "is done")",
+                    "\(command) \(failure.map { "failed: \($0.message)" } ?? "succeeded")",
                     at: now,
                     on: script.nodes[index].id
                 )
             }
         case .crash(let id):
             let hosts = cluster.hosts.indices.filter { cluster.hosts[$0].running.contains("\(id)") }
-            timeline.add("crash \(id)\(hosts.isEmpty ? ": it does not run" : "")", at: now)
+            timeline.add("crash \(id)\(hosts.isEmpty ? ": it is not running" : "")", at: now)
             for index in hosts { cluster.endProcess("\(id)", on: index, status: 1) }
         }
     }
@@ -129,7 +129,7 @@ final class ScriptRun: @unchecked Sendable {  // why: one thread runs a simulati
     /// daemon crashes first.
     private func give(_ command: FailureScript.Command, on index: Int, ended: @escaping (Cause?) -> Void) {
         guard let life = cluster.lives[index], let apps = life.daemon?.apps else {
-            return ended(Cause(.unavailable, "the daemon does not run"))
+            return ended(Cause(.unavailable, "the daemon is not running"))
         }
         nonisolated(unsafe) let ended = ended  // why: one thread runs a simulation
         cluster.task(life) {

@@ -81,7 +81,7 @@ package final class LiveAppCache: Sendable {
         if update(name, arrival: clock.unixSeconds) { readers.push(name) }
     }
 
-    private func apps(changedBy news: StoreNews) -> Set<String> {
+    private func apps(changedBy news: StoreFeedEvent) -> Set<String> {
         switch news {
         case .entries(let entries):
             // The keys of all app tables begin with the app's name, which ends at the first slash or dot.

@@ -108,7 +108,7 @@ package struct AppSecrets {
         if let problem = Secret.problem(withName: name) { throw Cause(.invalidArgument, problem) }
         guard value.bytes.count <= Secret.maximumSize else {
             let size = "\(value.bytes.count) bytes; the limit is \(Secret.maximumSize)"
-            throw Cause(.invalidArgument, "secret \(app).\(name) has \(size)")
+            throw Cause(.invalidArgument, "secret \(app).\(name) is \(size)")
         }
         guard versions[name] != nil || versions.count < Secret.maximumCount else {
             let advice = "remove one with: sctl secrets rm \(app).NAME"

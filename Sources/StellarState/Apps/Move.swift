@@ -87,10 +87,10 @@ extension Service {
 
     /// Why the rescheduler must not move this service's replicas; nil if it may.
     package var reasonToStay: String? {
-        if isGlobal { return "it is one for each node" }
-        if let node { return "its app file says that it runs on \(node)" }
+        if isGlobal { return "it is a global service" }
+        if let node { return "its app file pins it to \(node)" }
         if !volumes.isEmpty { return "its volumes are on its node" }
-        if !writableFolders.isEmpty { return "its data is in folders of its node" }
+        if !writableFolders.isEmpty { return "it has writable bind mounts on its node" }
         return pinningPaths.min().map { "it mounts \($0) from its node" }
     }
 }

@@ -76,7 +76,7 @@ package struct Requester: Sendable {
     }
 
     package func requireAdmin(because reason: @autoclosure () -> String) throws(Cause) {
-        guard isAdmin else { throw Cause(.permissionDenied, "\(reason()); this needs the role admin") }
+        guard isAdmin else { throw Cause(.permissionDenied, "\(reason()); this requires the admin role") }
     }
 }
 

@@ -136,7 +136,7 @@ package actor IPAllocator {
         guard node == self.node else {
             throw AddressError(
                 .failedPrecondition,
-                "cannot allocate an address of node \(node) on node \(self.node): call the daemon of node \(node)"
+                "node \(self.node) cannot allocate an address for node \(node); send the request to node \(node)"
             )
         }
         if !ids.isEmpty { try await waitForSubnet?() }
@@ -171,7 +171,7 @@ package actor IPAllocator {
         var new: [(key: String, value: [UInt8])] = []
         for id in ids {
             guard !id.isEmpty else {
-                throw AddressError(.invalidArgument, "id is empty: an address belongs to a container")
+                throw AddressError(.invalidArgument, "a container id is required")
             }
             guard let had = after.map({ $0.address(of: id) != nil }) else {
                 throw AddressError(.unavailable, "node \(node) has no subnet yet; try again in a moment")

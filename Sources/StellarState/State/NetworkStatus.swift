@@ -42,7 +42,7 @@ package struct NetworkStatus: StoredValue {
         let isAlike = networkID == other.networkID && (port == other.port || tunnel != nil)
         guard overlay != other.overlay || !isAlike else { return nil }
         return "node \(node) uses \(other.overlayText), this node uses \(overlayText); "
-            + "set Overlay, VXLANID and VXLANPort alike on all nodes"
+            + "use the same Overlay, VXLANID and VXLANPort on all nodes"
     }
 
     private var overlayText: String {

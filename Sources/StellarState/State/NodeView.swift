@@ -18,7 +18,7 @@ package struct NodeView: Sendable, Hashable {
             case .suspect: "it did not respond to a ping"
             case .dead: "it does not respond to pings"
             case .left: "it left the cluster"
-            case .unknown: "gossip does not know it"
+            case .unknown: "it is not in the member list"
             }
         }
     }
@@ -107,16 +107,20 @@ package struct NodeView: Sendable, Hashable {
         NodeView(unknown: id)
     }
 
-    /// Describes the node's state to the user, such as `ctr-02 is dead (it does not respond to pings), last seen 3
+    /// Describes the node's state to the user, such as `ctr-02 is down (it does not respond to pings), last seen 3
     /// minutes ago`.
     package var standing: String {
         let ago = lastSeen < .seconds(1) ? "just now" : "\(RelativeTime.format(lastSeen)) ago"
-        let seen = status == .dead || status == .left ? ", last seen \(ago)" : ""
-        return "\(id) is \(status.rawValue)\(reason.isEmpty ? "" : " (\(reason))")\(seen)"
+        let detail = reason.isEmpty ? "" : " (\(reason))"
+        switch status {
+        case .dead: return "\(id) is down\(detail), last seen \(ago)"
+        case .left: return "\(id) has left the cluster, last seen \(ago)"
+        case .alive, .suspect, .unreachable, .unknown: return "\(id) is \(status.rawValue)\(detail)"
+        }
     }
 
     /// The status message for a replica on this node while the node is down.
-    package var whatWaits: String { "it waits for \(id): \(standing)" }
+    package var waitingMessage: String { "waiting for its node: \(standing)" }
 
     /// A copy marked as alive, for a node that has just responded to a call.
     package var responding: NodeView {

@@ -114,13 +114,13 @@ extension PortTable {
         let own = entries(app.services, of: DesiredApp(app: app, assignment: Assignment(), createdAt: 0))
         for entry in own {
             guard !entry.isReserved else {
-                return "port \(entry.port) of \(entry.service): the ports \(reserved.lowerBound) to "
-                    + "\(reserved.upperBound) are the proxy's; use another one"
+                return "port \(entry.port) of \(entry.service): ports \(reserved.lowerBound) to "
+                    + "\(reserved.upperBound) are reserved for the proxy; use another port"
             }
             // The app's replicas have no nodes yet, so this finds only conflicts that involve a mesh-mode port, which is
             // open on every node.
             for other in others where entry.collides(with: other) {
-                return "port \(entry.port) of \(entry.service) is published by \(other.service); use another one"
+                return "port \(entry.port) of \(entry.service) is published by \(other.service); use another port"
             }
         }
         let all = [app] + apps.map(\.app).filter { $0.name != app.name }.sorted { $0.name < $1.name }
@@ -138,7 +138,7 @@ extension PortTable {
         else {
             return nil
         }
-        return "\(claim.service) uses port \(claim.port) of the nodes, which Stellar's proxy needs to serve \(host) of "
+        return "\(claim.service) publishes port \(claim.port), which Stellar's proxy needs to serve \(host) of "
             + "app \(served.name). Either serve \(claim.service) through the proxy too, by replacing the port with an "
             + "HTTP endpoint (\"endpoints\", or x-ports in a compose file), or move it to another port, such as 8080"
     }

@@ -54,7 +54,7 @@ package struct ReplicaStatus: StoredValue {
         self.specification = specification
     }
 
-    /// The state and its reason: `failed: it ended with status 1`.
+    /// The state and its reason: `failed: exited with status 1`.
     package var summary: String { reason.isEmpty ? state.rawValue : "\(state.rawValue): \(reason)" }
 
     /// The replica's entry for the ``ServiceDirectory``; nil unless it is running and has an address.

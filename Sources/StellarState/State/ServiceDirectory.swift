@@ -316,7 +316,7 @@ package final class ServiceDirectory: Sendable {
             guard !isReplica else {
                 throw NameserverError(
                     .failedPrecondition,
-                    "the records of \(name) belong to its container; delete the app"
+                    "the records of \(name) are managed by its app; delete the app to remove them"
                 )
             }
             return

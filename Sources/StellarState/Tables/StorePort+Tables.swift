@@ -74,7 +74,7 @@ package struct TableFeed: AsyncSequence, Sendable {
 
         /// Waits for the next change to the table, skipping other tables in the same bucket. Returns nil when the task is
         /// cancelled.
-        package mutating func next() async -> StoreNews? {
+        package mutating func next() async -> StoreFeedEvent? {
             while let news = await bucket.next() {
                 guard case .entries(let all) = news else { return news }
                 let entries = all.filter { $0.key.key.utf8.starts(with: layout.prefix.utf8) }

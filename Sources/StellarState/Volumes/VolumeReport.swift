@@ -90,7 +90,7 @@ package struct VolumeReport: Sendable {
             return "volume \(volume) is on \(node), which was removed from the cluster. "
                 + choices("If you have a backup, restore it: sctl volumes restore \(volume) --node NODE", now: now)
         case .unreachable:
-            return "volume \(volume) is on \(node), which is not reachable. " + choices("Wait for \(node)", now: now)
+            return "volume \(volume) is on \(node), which is unreachable. " + choices("Wait for \(node)", now: now)
         case .missing:
             return "volume \(volume) is missing from the disk of \(node). "
                 + choices("If the disk is not mounted, mount it", now: now)
@@ -123,7 +123,7 @@ package struct VolumeReport: Sendable {
     package func warnings(standby: StandbyPolicy?, now: Int64) -> [String] {
         guard condition == .ready else { return [] }
         let warnings = others.filter { $0.status.role == .diverged }.map { holder in
-            "\(holder.node) has diverged data of volume \(volume), which may contain writes that the primary lacks. "
+            "\(holder.node) has diverged data for volume \(volume), which may contain writes that the primary lacks. "
                 + "\(sizeHint). To save the diverged data: sctl volumes backup \(volume) --node \(holder.node). "
                 + "To delete it: sctl volumes delete \(volume) --node \(holder.node)"
         }

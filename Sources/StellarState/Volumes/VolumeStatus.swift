@@ -44,7 +44,7 @@ package struct VolumeStatus: StoredValue {
     /// Throws if the volume is marked as admin-only and `requester`, the calling client, is not an admin.
     package func checkAccess(by requester: Requester) throws(Cause) {
         guard needsAdmin else { return }
-        try requester.requireAdmin(because: "volume \(volume) has the data of a privileged service")
+        try requester.requireAdmin(because: "volume \(volume) contains data of a privileged service")
     }
 
     /// Whether this is the data that `claim` names as the primary: either already the primary, or the copy that a move hands

@@ -3,14 +3,14 @@ import StellarStorage
 import StellarSystem
 import Synchronization
 
-/// From inputs in a queue to transactions on the disk.
+/// Group commit: turns queued inputs into database transactions.
 extension ReplicatedStore {
-    /// Jobs of one transaction. Others wait while it is written, so it has a limit.
+    /// The maximum number of jobs per transaction, which bounds how long other writers wait.
     private static let maximumGroup = 512
 
-    /// Returns when the input is on the disk and in the machine. Cancelling the task does not undo it.
+    /// Queues an input, and returns once it is on disk and applied to the machine. Cancellation does not undo it.
     ///
-    /// - Throws: ``StoreError/stopping``, and what the transaction threw.
+    /// - Throws: ``StoreError/stopping``, or the transaction's error.
     @discardableResult
     func submit(
         _ input: StoreInput,
@@ -27,16 +27,16 @@ extension ReplicatedStore {
         return try await job.outcome
     }
 
-    /// Changes the state, and runs the effects that the machine has then.
+    /// Changes the state, and then performs the machine's pending effects.
     func update<R>(_ body: (inout State) throws -> R) rethrows -> R {
         var effects: [StoreEffect] = []
-        // Also where `body` throws: it may have caused effects all the same.
+        // Perform them even if `body` throws, because it may have produced effects first.
         defer { for effect in effects { perform(effect) } }
         return try state.withLock { state in
             defer {
                 for effect in state.machine.takeEffects() {
                     switch effect {
-                    // Under the lock, so that every reader gets the changes in the order in which they happened.
+                    // Push under the lock, so that every reader sees the changes in order.
                     case .changed(let entries): readers.push(entries)
                     case .store(let input): if state.phase != .stopped { state.queue.append(StoreJob(input)) }
                     default: effects.append(effect)
@@ -68,9 +68,9 @@ extension ReplicatedStore {
         }
     }
 
-    /// Commits what is queued, until nothing is. Returns at once where another task does so.
+    /// Commits until the queue is empty. Returns immediately if another task is already committing.
     ///
-    /// - Parameter phase: The phase in which this task commits. When it ends, the next one's task goes on.
+    /// - Parameter phase: The phase in which this task may commit. When it ends, the next phase's task takes over.
     func commitQueue(for phase: Phase) async {
         let begins = state.withLock { state in
             guard !state.isCommitting else { return false }
@@ -81,7 +81,7 @@ extension ReplicatedStore {
         while let jobs = nextGroup(for: phase) { await commit(jobs) }
     }
 
-    /// - Returns: the jobs of the next transaction; nil where this task commits no more.
+    /// - Returns: The jobs of the next transaction, or nil if this task should stop committing.
     private func nextGroup(for phase: Phase) -> [StoreJob]? {
         state.withLock { state in
             guard state.phase == phase, !state.queue.isEmpty else {
@@ -118,23 +118,23 @@ extension ReplicatedStore {
         }
     }
 
-    /// Logs only the first failure and the recovery: other nodes keep sending what cannot be written.
+    /// Logs only the first failure and the recovery, because other nodes keep resending writes that fail.
     private func note(problem reason: String?) {
         let before = state.withLock { state in
-            defer { state.problem = reason.map { "the store cannot be written: \($0)" } }
+            defer { state.problem = reason.map { "cannot write to the store: \($0)" } }
             return state.problem
         }
         if let reason, before == nil {
             logger.error(
-                "cannot write the store; writes of other nodes are applied when it can be written",
+                "cannot write to the store; writes from other nodes will be applied once it is writable",
                 metadata: ["reason": "\(reason)"]
             )
         } else if reason == nil, before != nil {
-            logger.notice("the store can be written again")
+            logger.notice("the store is writable again")
         }
     }
 
-    /// What each job gets once the transaction is on the disk.
+    /// Returns the result for each job, to be delivered once the transaction is on disk.
     private static func outcomes(
         of jobs: [StoreJob],
         _ transaction: StoreTransaction
@@ -148,13 +148,13 @@ extension ReplicatedStore {
         }
     }
 
-    /// - Returns: whether there was anything to put on the disk.
+    /// - Returns: Whether there was anything to write.
     private func put(
         _ transaction: StoreTransaction,
         jobs: [StoreJob],
         outcomes: [Result<[StoreEntry], any Error>]
     ) async throws -> Bool {
-        // A refused write writes nothing alongside either.
+        // Skip the `alongside` closure of a rejected write.
         let alongside = zip(jobs, outcomes).enumerated().compactMap { index, pair in
             if case .success = pair.1, let body = pair.0.alongside { (index, body) } else { nil }
         }

@@ -1,21 +1,22 @@
 import StellarSystem
 import Synchronization
 
-/// Which nodes have what this node wrote.
+/// Waits for this node's writes to reach other nodes.
 extension ReplicatedStore {
-    /// How long a node has to report by itself that it has a write; gossip and the report take less. Then this node calls it.
+    /// How long to wait for a node to acknowledge a write before asking it. Gossip and the acknowledgement normally
+    /// take less.
     static let reportLimit = Duration.milliseconds(700)
-    /// How long it has to respond when asked.
+    /// The timeout for asking a node.
     static let responseLimit = Duration.seconds(1)
 
-    /// Gives the store the nodes that ``waitConverged(_:within:)`` asks, before ``synchronize(gossip:peers:trust:)``.
+    /// Sets the transport for ``waitConverged(_:within:)``. Call it before ``synchronize(gossip:peers:trust:)``.
     package func connect(_ peers: any StoreTransport) {
         state.withLock { $0.peers = peers }
     }
 
     /// Waits until every live node has this node's writes up to `stamp`; asks those that are behind.
     ///
-    /// - Parameter limit: The longest wait; then each node's state is returned as it is.
+    /// - Parameter limit: The timeout. When it expires, the current state of each node is returned.
     package func waitConverged(_ stamp: StoreStamp, within limit: Duration) async -> [StoreConvergence] {
         guard let peers = state.withLock({ $0.peers }) else { return [] }
         let deadline = clock.now + limit
@@ -60,9 +61,9 @@ extension ReplicatedStore {
         return failure.map { .unreachable($0) } ?? .behind(reported)
     }
 
-    /// Waits until a node reports how far it is.
+    /// Waits for any node to acknowledge writes.
     ///
-    /// - Returns: false where none did within the limit.
+    /// - Returns: false on timeout.
     private func receivedReport(within limit: Duration) async -> Bool {
         let alarm = Alarm(clock: clock)
         alarm.set(clock.now + limit)
@@ -86,7 +87,7 @@ extension ReplicatedStore {
 }
 
 extension StoreConvergence.State {
-    /// Whether the node may have the writes soon.
+    /// Whether the node may still receive the writes soon.
     fileprivate var isWorthWaiting: Bool {
         switch self {
         case .behind, .unreachable: true

@@ -1,19 +1,19 @@
 import StellarSystem
 import Synchronization
 
-/// Committing and the machine's time.
+/// The commit loop and the machine's timer.
 extension ReplicatedStore {
-    /// Commits what is queued and keeps the machine's time, until cancelled. Then the store stops: the transaction that is
-    /// being written is finished, and every writer that still waits gets ``StoreError/stopping``, as every later one does.
+    /// Commits queued writes and runs the machine's timer until cancelled. The store then finishes the current
+    /// transaction and stops. Waiting and later writers get ``StoreError/stopping``.
     ///
-    /// It runs once in the life of a store.
+    /// Call it only once per store.
     package func run() async {
         let begins = state.withLock { state in
             guard state.phase == .open else { return false }
             state.phase = .running
             return true
         }
-        assert(begins, "run() runs once")
+        assert(begins, "run() must be called only once")
         guard begins else { return }
         await withTaskCancellationHandler {
             await withDiscardingTaskGroup { group in
@@ -54,7 +54,7 @@ extension ReplicatedStore {
     /// Sets the timer to the machine's deadline.
     func setTimer(_ state: inout State) {
         state.timerDeadline = state.machine.deadline
-        // At least a millisecond from now, whatever the machine wants: this loop must not spin.
+        // Wait at least a millisecond, so that the loop cannot spin.
         let wait = max(state.machine.deadline - clock.monotonic, .milliseconds(1))
         timer.set(clock.now + wait)
     }

@@ -2,9 +2,9 @@ import Logging
 import StellarStorage
 import StellarSystem
 
-/// Finds damaged entries on the disk while the memory still has them right.
+/// Finds and repairs damaged entries on disk while the copy in memory is still intact.
 extension ReplicatedStore {
-    /// Damage is rare, and a search reads the whole file.
+    /// Damage is rare, and a scrub reads the whole file.
     static let scrubPeriod = Duration.seconds(24 * 3600)
 
     func scrubPeriodically() async {
@@ -12,14 +12,14 @@ extension ReplicatedStore {
             do {
                 try await scrub()
             } catch {
-                logger.error("cannot check the store's file", metadata: ["reason": "\(error)"])
+                logger.error("cannot check the store's database file", metadata: ["reason": "\(error)"])
             }
         }
     }
 
-    /// Compares each entry on the disk with its sum, and replaces damaged ones.
+    /// Verifies the checksum of each entry on disk, and replaces damaged entries.
     ///
-    /// - Returns: how many were damaged.
+    /// - Returns: The number of damaged entries.
     @discardableResult
     package func scrub() async throws -> Int {
         let damaged = try await database.read { connection in
@@ -30,7 +30,7 @@ extension ReplicatedStore {
             return keys
         }
         guard !damaged.isEmpty else { return 0 }
-        // Between two commits: the machine has what the disk should have.
+        // Run between commits, when the machine's state matches what should be on disk.
         try await write([]) { connection in
             for key in damaged {
                 if let entry = self.entry(key.bucket, key.key) {
@@ -41,7 +41,7 @@ extension ReplicatedStore {
             }
         }
         logger.error(
-            "repaired damaged entries of the store's file; check the disk",
+            "repaired damaged entries in the store's database file; check the disk",
             metadata: ["count": "\(damaged.count)"]
         )
         return damaged.count

@@ -2,13 +2,13 @@ import Logging
 import StellarSystem
 import Synchronization
 
-/// The store's part in the network: live nodes, messages, exchanges.
+/// Connects the store to the network: membership events, gossip messages and exchanges.
 extension ReplicatedStore {
-    /// Keeps this node's copy and those of other nodes the same, beside ``run()``, until cancelled.
+    /// Keeps this node's store in sync with the other nodes until cancelled. Run it alongside ``run()``.
     ///
-    /// - Parameter trust: With ``StoreTrust/nobody`` this node stays by itself.
+    /// - Parameter trust: The messages to accept. With ``StoreTrust/nobody``, nothing is synced.
     package func synchronize(gossip: any StoreGossip, peers: any StoreTransport, trust: StoreTrust = .gossip) async {
-        // Without a deadline: until cancelled.
+        // An alarm without a deadline waits until the task is cancelled.
         guard trust != .nobody else { return await Alarm().wait() }
         await withDiscardingTaskGroup { group in
             group.addTask {
@@ -16,7 +16,7 @@ extension ReplicatedStore {
                     if case .message(let bytes) = news, !trust.accepts(bytes) { return }
                     self.receive(news)
                 }
-                // A node that has left the cluster gets no more news of others.
+                // After leaving the cluster, this node gets no more membership events.
                 for name in self.state.withLock({ $0.alive }) { self.receive(.lost(name)) }
             }
             group.addTask {
@@ -38,9 +38,9 @@ extension ReplicatedStore {
                         try await self.exchange(with: name, isFull: isFull, peers: peers)
                     } catch {
                         self.state.withLock { $0.exchangeError = "\(name): \(error)" }
-                        // The machine tries again, with another node where it can.
+                        // The machine retries, with another node if possible.
                         self.logger.debug(
-                            "exchange failed",
+                            "store sync failed",
                             metadata: ["stellar.node": "\(name)", "reason": "\(error)"]
                         )
                     }
@@ -49,13 +49,13 @@ extension ReplicatedStore {
         }
     }
 
-    private func receive(_ news: StoreGossipNews) {
+    private func receive(_ news: StoreGossipEvent) {
         switch news {
         case .message(let bytes):
             do {
                 try update { try $0.machine.receive(bytes, now: StoreTime(clock), using: &$0.random) }
             } catch {
-                // Other programs may use the same gossip.
+                // Other software may share the gossip network.
                 logger.debug(
                     "ignoring a gossip message that is not a store message",
                     metadata: ["reason": "\(error)"]

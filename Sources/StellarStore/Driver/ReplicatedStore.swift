@@ -3,47 +3,47 @@ package import StellarStorage
 package import StellarSystem
 import Synchronization
 
-/// The replicated store of one node: a ``StoreMachine``, which decides everything, on SQLite.
+/// One node's replica of the store: a ``StoreMachine``, which makes all decisions, backed by SQLite.
 ///
-/// What the machine holds is on the disk. Every change, a write of this node or one that another node made, waits in one
-/// queue. What waits becomes one transaction, and the machine commits it once it is on the disk. So many writers share a
-/// flush, and no write is acknowledged or passed on that a power loss could undo.
+/// The machine's state always matches the disk. All changes, local or remote, go through one queue. Queued changes are
+/// written in a single transaction and applied to the machine once they are on disk. Many writers therefore share one
+/// flush, and no write is acknowledged or forwarded until it can survive a power loss.
 ///
-/// A store that is open takes writes at once: until ``run()`` begins, the tasks of its writers commit them. ``run()`` commits
-/// while it runs; when it is cancelled, the store stops and refuses writes. ``synchronize(gossip:peers:trust:)`` connects it
-/// with other nodes; without it, it is the store of a node that is alone.
+/// The store accepts writes as soon as it is open. Until ``run()`` starts, writers commit on their own tasks. After
+/// ``run()`` is cancelled, the store rejects writes. ``synchronize(gossip:peers:trust:)`` connects it to other nodes;
+/// without that call it works standalone.
 package final class ReplicatedStore: Sendable {
     struct State {
         var machine: StoreMachine
         var random: RandomSource
         var phase = Phase.open
         var queue: [StoreJob] = []
-        /// Whether a task commits what is queued.
+        /// Whether a task is committing the queue.
         var isCommitting = false
         /// Live nodes except this one.
         var alive: Set<String> = []
-        /// nil: this node knows no other.
+        /// The transport to other nodes; nil if the store is standalone.
         var peers: (any StoreTransport)?
-        /// Why the last transaction could not be written.
+        /// The error of the last transaction, if it failed.
         var problem: String?
-        /// Why the last exchange that this node began failed.
+        /// The error of the last outgoing exchange, if it failed.
         var exchangeError: String?
-        /// How many exchanges other nodes have open here, by the host of the other node.
+        /// The number of open incoming exchanges per remote host.
         var incomingExchanges: [String: Int] = [:]
         /// The deadline of ``timer``.
         var timerDeadline: MonotonicTime?
-        /// Tasks that wait until another node reports how far it is, by the number of the wait.
+        /// The alarms of tasks that are waiting for an acknowledgement, keyed by a unique number.
         var reportAlarms: [Int: Alarm] = [:]
         var reportAlarmNumber = 0
     }
 
-    /// Who commits what is queued.
+    /// Determines which task commits the queue.
     enum Phase {
-        /// The tasks of the writers.
+        /// Writers commit on their own tasks.
         case open
-        /// ``run()``.
+        /// ``run()`` commits.
         case running
-        /// Nothing is committed any more.
+        /// The store has stopped and commits nothing.
         case stopped
     }
 
@@ -58,10 +58,10 @@ package final class ReplicatedStore: Sendable {
     let commits: Alarm
     /// Wakes ``run()`` at the machine's deadline.
     let timer: Alarm
-    /// Messages for the network. Where it is slow, the oldest are dropped: other nodes find later that they miss them.
+    /// Outgoing messages. If the network is slow, the oldest are dropped, and other nodes detect the gap later.
     let outgoing: AsyncStream<StoreEffect>
     let send: AsyncStream<StoreEffect>.Continuation
-    /// Exchanges that the machine wants; it wants one at a time.
+    /// The exchanges that the machine requests, one at a time.
     let exchanges: AsyncStream<StoreEffect>
     let exchange: AsyncStream<StoreEffect>.Continuation
 
@@ -96,7 +96,7 @@ package final class ReplicatedStore: Sendable {
     ) async throws -> ReplicatedStore {
         let (image, undecodable) = try await database.read { try StoreImage.read($0) }
         for reason in undecodable {
-            logger.error("a part of the stored data is damaged or unknown", metadata: ["reason": "\(reason)"])
+            logger.error("some stored data is damaged or in an unknown format", metadata: ["reason": "\(reason)"])
         }
         var random = random
         let machine = StoreMachine(
@@ -118,28 +118,28 @@ package final class ReplicatedStore: Sendable {
 
     // MARK: Reads
 
-    /// Grows with each change of any key: while it stays the same, so does the result of each read.
+    /// A counter that increases with every change. While it stays the same, all reads return the same results.
     package var revision: Int { state.withLock { $0.machine.contents.revision } }
 
-    /// The entry of a key, also a tombstone.
+    /// Returns a key's entry, which may be a tombstone.
     package func entry(_ bucket: String, _ key: String) -> StoreEntry? {
         state.withLock { $0.machine.entry(StoreKey(bucket, key)) }
     }
 
-    /// The live entry of a key.
+    /// Returns a key's entry, or nil if the key is missing or deleted.
     package func value(_ bucket: String, _ key: String) -> StoreEntry? {
         state.withLock { $0.machine.value(StoreKey(bucket, key)) }
     }
 
-    /// The live entries whose keys begin with `prefix`, in the order of keys.
+    /// Returns the live entries whose keys start with `prefix`, sorted by key.
     package func entries(_ bucket: String, prefix: String = "") -> [StoreEntry] {
         state.withLock { $0.machine.entries(bucket, prefix: prefix) }
     }
 
-    /// All entries with the tombstones, in the order of keys.
+    /// All entries including tombstones, sorted by key.
     package var everything: [StoreEntry] { state.withLock { $0.machine.everything } }
 
-    /// What this copy has, at one moment.
+    /// Returns a consistent summary of the store's state.
     package func snapshot() -> (vector: VersionVector, entries: Int, quarantined: [StoreQuarantined]) {
         state.withLock { state in
             let machine = state.machine
@@ -147,44 +147,45 @@ package final class ReplicatedStore: Sendable {
         }
     }
 
-    /// The changes of a bucket from now on, made by any node.
+    /// Returns a feed of all future changes to a bucket, from any node.
     package func changes(in bucket: String) -> StoreFeed { StoreFeed(reader: readers.reader(.init(bucket: bucket))) }
 
-    /// Whether this node has compared all it holds with another node since it started, and knows another node's clock: what it
-    /// writes before could have a stamp of its own wrong clock, which all other stamps would follow.
+    /// Whether this node has synced with another node since it started, and knows another node's clock. Earlier writes
+    /// could be stamped by a wrong local clock, which would skew the stamps of all nodes.
     package var hasExchanged: Bool {
         let knowsClock = !clockOffsets.isEmpty || clock.now - opened > Self.clockLimit
         return knowsClock && state.withLock { $0.machine.isSynced }
     }
 
-    /// Nodes report their clocks within a second. Of one that does not, nobody waits longer for it.
+    /// How long to wait for another node's clock. Nodes normally report it within a second.
     private static let clockLimit = Duration.seconds(5)
 
-    /// The same, or no other node is alive.
+    /// Whether this node has synced with another node since it started, or no other node is alive.
     package var hasSynced: Bool { state.withLock { $0.machine.isSynced || $0.alive.isEmpty } }
 
-    /// By node, up to which of this node's writes it has reported to have all.
+    /// Returns, for each node, the stamp up to which it has acknowledged this node's writes.
     package func seen() -> [String: StoreStamp] { state.withLock { $0.machine.watermarks } }
 
-    /// Up to which stamp this node has the writes of another one on its disk.
+    /// Returns the stamp up to which this node has stored the writes of `origin`.
     package func stamp(of origin: String) -> StoreStamp { state.withLock { $0.machine.vector[origin] } }
 
-    /// Why nothing can be written now.
+    /// The reason why writes are failing, or nil if the store is writable.
     package var problem: String? { state.withLock { $0.problem } }
 
-    /// Why this node's copy is perhaps not that of the others: exchanges keep failing, with whichever node. nil: they do not.
+    /// A warning that exchanges keep failing, so this node's records may be out of date; nil if they work.
     package var exchangeProblem: String? {
         state.withLock { state in
             guard !state.alive.isEmpty, state.machine.failedExchangesInARow >= Self.worryingFailures else { return nil }
             let reason = state.exchangeError.map { ": \($0)" } ?? ""
-            return "the store cannot be compared with those of other nodes, so this node may have old records\(reason)"
+            return "cannot sync the store with other nodes, so this node's records may be out of date\(reason)"
         }
     }
 
-    /// Half a minute of attempts (``StoreConfiguration/longestRetry``).
+    /// The number of consecutive failures to report, about half a minute of retries
+    /// (``StoreConfiguration/longestRetry``).
     private static let worryingFailures = 5
 
-    /// By node, how far its wall clock is ahead of this node's, as far as it has reported it.
+    /// How far each node's wall clock is ahead of this node's, for the nodes that have reported it.
     package var clockOffsets: [String: Duration] {
         state.withLock { $0.machine.clockOffsets(now: StoreTime(clock)) }
     }
@@ -197,9 +198,9 @@ package final class ReplicatedStore: Sendable {
 
     // MARK: Writes
 
-    /// Writes, in one transaction with what `alongside` writes into tables of this node alone.
+    /// Writes changes atomically. `alongside` can write to this node's local tables in the same transaction.
     ///
-    /// - Throws: ``StoreError``; `StorageError`; what `alongside` throws. Then nothing was written.
+    /// - Throws: ``StoreError``, `StorageError`, or the error of `alongside`. In each case nothing is written.
     @discardableResult
     package func write(
         _ changes: [StoreChange],
@@ -209,21 +210,21 @@ package final class ReplicatedStore: Sendable {
         try await submit(.write(changes), durability: durability, alongside: alongside)
     }
 
-    /// Applies entries that another node sent; those that are older than what is known here are dropped.
+    /// Applies entries from another node, ignoring those that are older than the local ones.
     package func take(_ entries: [StoreEntry]) async throws {
         try await submit(.take(entries))
     }
 
-    /// Writes quarantined entries again, as writes of now. Those that are not quarantined any more are left out.
+    /// Rewrites quarantined entries with new stamps. Entries that are no longer quarantined are skipped.
     package func accept(_ entries: [StoreEntry]) async throws -> [StoreEntry] { try await submit(.accept(entries)) }
 
     /// Removes entries from quarantine.
     package func drop(_ entries: [StoreEntry]) async throws { try await submit(.drop(entries)) }
 
-    /// Members that are lost. Deletes are kept for them.
+    /// The members that are down or have left. Tombstones are kept until they return.
     package var absentMembers: [String] { state.withLock { $0.machine.absentMembers } }
 
-    /// Stops waiting for a node that does not come back.
+    /// Stops waiting for a node that is gone for good.
     package func forget(_ name: String) {
         update { state in
             state.alive.remove(name)

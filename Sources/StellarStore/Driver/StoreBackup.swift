@@ -7,7 +7,7 @@ import StellarSystem
 /// each entry, each preceded by its length (32 bits, big-endian).
 package enum StoreBackup {
     private static let header = Array("stellar store 3\n".utf8)
-    /// An entry can have as few as 14 bytes here, and takes about a kilobyte on its way into the store.
+    /// An entry can be as small as 14 bytes in a backup, but needs about a kilobyte of memory during a restore.
     package static let maximumEntries = 100_000
 
     package static func encode(_ entries: [StoreEntry], keys: StorageKeys) throws -> [UInt8] {
@@ -56,25 +56,25 @@ package enum StoreBackup {
     }
 }
 
-/// Why bytes are not a backup.
+/// An error in creating or reading a backup.
 package enum StoreBackupError: Error, Sendable, Hashable, CustomStringConvertible {
-    /// They begin with something else than a backup does.
+    /// The data does not start with the backup header.
     case unknownFormat
-    /// No key fits, or the backup was changed or cut off.
+    /// No key matches, or the backup was modified or truncated.
     case cannotDecrypt
-    /// A part ends beyond the end.
+    /// A field extends past the end of the data.
     case damaged
     case tooManyEntries
 
     package var description: String {
         switch self {
-        case .unknownFormat: "not a backup, or a backup from a version with another format"
+        case .unknownFormat: "not a backup file, or a backup in a format that this version cannot read"
         case .cannotDecrypt:
             "cannot decrypt the backup: it is damaged, or it is from another cluster and this node needs its key; "
-                + "see \"Backup\" in Docs/Operations.md"
+                + "see \"Back up the cluster state\" in Docs/Guides/Nodes.md"
         case .damaged: "the backup is damaged"
         case .tooManyEntries:
-            "a backup can have \(StoreBackup.maximumEntries) entries at most; copy the data directory instead"
+            "a backup can have at most \(StoreBackup.maximumEntries) entries; copy the data directory instead"
         }
     }
 }

@@ -1,4 +1,4 @@
-/// The names of the buckets. Those of apps, network and nameserver are those of the original Stellar.
+/// The bucket names. The app, network and nameserver buckets have the same names as in the original Stellar.
 package enum StoreBucket {
     package static let apps = "stellar.v1.services.application"
     /// The nodes of replicas that moved outside of a command or rollout.
@@ -7,7 +7,7 @@ package enum StoreBucket {
     package static let rollouts = "stellar.v1.rollouts"
     /// The last state of each app that a user was told had succeeded.
     package static let confirmed = "stellar.v1.confirmed"
-    /// Which node has the primary of each volume.
+    /// The node that holds each volume's primary.
     package static let volumes = "stellar.v1.volumes"
     /// The versions that apps have had.
     package static let history = "stellar.v1.history"
@@ -21,12 +21,12 @@ package enum StoreBucket {
     package static let nameserver = "stellar.v1.services.nameserver"
     /// The certificates of the proxies, encrypted.
     package static let proxy = "stellar.v1.proxy"
-    /// Who belongs to the cluster, and who may use it.
+    /// Cluster membership and client credentials.
     package static let access = "stellar.v1.access"
     /// The receivers of alerts, and the alerts that were sent to them.
     package static let alerts = "stellar.v1.alerts"
-    /// What nodes report of themselves: keys begin with the node's own name.
+    /// The status that nodes report about themselves. Each key starts with the node's name.
     package static let nodes = "stellar.v1.nodes"
-    /// Of the store itself.
+    /// The store's own state.
     package static let store = "stellar.v1.store"
 }

@@ -1,13 +1,13 @@
-/// How far another node has this one's writes.
+/// Another node's progress in receiving this node's writes.
 package struct StoreConvergence: Sendable, Hashable {
     package enum State: Sendable, Hashable {
-        /// It has all up to the wanted stamp.
+        /// The node has all writes up to the requested stamp.
         case reached
-        /// It has all up to a stamp; nil: none that it has reported.
+        /// The node has the writes only up to this stamp; nil if it has not reported any.
         case behind(StoreStamp?)
-        /// It is dead, and gets them when it comes back.
+        /// The node is down, and will get the writes when it comes back.
         case dead
-        /// It is alive in gossip, and does not respond.
+        /// Gossip reports the node as alive, but it does not respond.
         case unreachable(String)
     }
 

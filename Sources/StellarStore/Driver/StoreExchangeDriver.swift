@@ -2,10 +2,10 @@ import Logging
 import StellarSystem
 import Synchronization
 
-/// Runs one exchange on its stream. It reads and writes at the same time, so that it never waits for the other side to read
-/// while the other side waits for it.
+/// Runs one exchange over a stream. It reads and writes concurrently, so that the two sides cannot deadlock on flow
+/// control.
 actor StoreExchangeDriver {
-    /// An exchange without progress for so long fails.
+    /// An exchange fails if it makes no progress for this long.
     static let timeout = Duration.seconds(30)
 
     private enum Step {
@@ -30,9 +30,9 @@ actor StoreExchangeDriver {
         lastProgress = clock.now
     }
 
-    /// Returns when both sides have sent all.
+    /// Runs the exchange until both sides have sent everything.
     ///
-    /// - Throws: ``StorePeerError``; ``StoreWireError``; `StorageError` where this node cannot keep what it gets.
+    /// - Throws: ``StorePeerError``, ``StoreWireError``, or `StorageError` if this node cannot store the entries.
     func run() async throws {
         try await perform(exchange.start())
         try await withThrowingTaskGroup(of: Bool.self) { group in
@@ -59,7 +59,7 @@ actor StoreExchangeDriver {
             lastProgress = clock.now
             try await perform(try exchange.receive(bytes))
         }
-        guard isFinished else { throw StorePeerError(.unavailable, "the exchange ended early") }
+        guard isFinished else { throw StorePeerError(.unavailable, "the store sync ended early") }
     }
 
     private func write() async throws {
@@ -75,14 +75,14 @@ actor StoreExchangeDriver {
         }
     }
 
-    /// Never returns; throws when there is no progress.
+    /// A watchdog that throws if the exchange stalls. It never returns normally.
     private func watch() async throws {
         while true {
             try await clock.sleep(for: Self.timeout / 6)
             if clock.now - lastProgress > Self.timeout {
                 throw StorePeerError(
                     .timedOut,
-                    "the exchange made no progress for \(Self.timeout.components.seconds) seconds"
+                    "the store sync made no progress for \(Self.timeout.components.seconds) seconds"
                 )
             }
         }
@@ -104,20 +104,21 @@ actor StoreExchangeDriver {
         }
     }
 
-    /// The exchange as it is now, for the machine.
+    /// The current state of the exchange, for the machine.
     var state: StoreExchange { exchange }
 }
 
 extension ReplicatedStore {
-    /// Exchanges that other nodes may have open here: each keeps a few messages in memory.
+    /// The maximum number of concurrent incoming exchanges. Each keeps a few messages in memory.
     package static let maximumIncomingExchanges = 8
-    /// Those of one host, so that none keeps out the others: a node opens one at a time, and another after a lost connection.
+    /// The limit per host, so that one host cannot starve the others. A node opens one at a time, plus one after a lost
+    /// connection.
     package static let maximumIncomingExchangesOfHost = 2
 
-    /// Exchanges that other nodes have open here.
+    /// The number of open incoming exchanges.
     package var incomingExchanges: Int { state.withLock { $0.incomingExchanges.values.reduce(0, +) } }
 
-    /// Compares this store with another node's; afterwards both have what either had.
+    /// Syncs this store with another node's. Afterwards, each has all entries of both.
     ///
     /// - Throws: ``StorePeerError``; `StorageError`.
     package func exchange(with name: String, isFull: Bool, peers: any StoreTransport) async throws {
@@ -133,18 +134,18 @@ extension ReplicatedStore {
         _ = try result.get()
     }
 
-    /// Compares this store with that of a node that a person names.
+    /// Syncs this store with a node that a client has named.
     ///
     /// - Throws: ``StorePeerError``: `notFound`, `unavailable`.
     package func compare(with name: String) async throws {
         guard let peers = state.withLock({ $0.peers }), await peers.others().contains(where: { $0.name == name }) else {
-            throw StorePeerError(.notFound, "there is no other node \"\(name)\"")
+            throw StorePeerError(.notFound, "no other node is named \"\(name)\"")
         }
         try await exchange(with: name, isFull: false, peers: peers)
     }
 
-    /// Ensures that another node has this node's last writes before it stops; otherwise they would be missing until it is
-    /// back.
+    /// Hands this node's last writes to another node before shutdown. Otherwise the cluster would lack them until this
+    /// node is back.
     package func handOver(to peers: any StoreTransport) async {
         let stamp = ownStamp
         guard stamp > .zero, !seen().values.contains(where: { $0 >= stamp }) else { return }
@@ -171,14 +172,14 @@ extension ReplicatedStore {
 
     /// Serves an exchange that another node has opened.
     ///
-    /// - Parameter host: Where it is, in any form.
-    /// - Throws: ``StorePeerError``, `unavailable` where ``maximumIncomingExchanges`` are open, or
-    ///   ``maximumIncomingExchangesOfHost`` of this host.
+    /// - Parameter host: Any string that identifies the remote host.
+    /// - Throws: ``StorePeerError`` with `unavailable` if ``maximumIncomingExchanges`` or
+    ///   ``maximumIncomingExchangesOfHost`` is reached.
     package func answer(on channel: StoreChannel, from host: String) async throws {
         let exchange = try state.withLock { state in
             let (all, own) = (state.incomingExchanges.values.reduce(0, +), state.incomingExchanges[host] ?? 0)
             guard all < Self.maximumIncomingExchanges, own < Self.maximumIncomingExchangesOfHost else {
-                throw StorePeerError(.unavailable, "this node serves \(all) exchanges already; try another node")
+                throw StorePeerError(.unavailable, "this node is already serving \(all) store syncs; try another node")
             }
             state.incomingExchanges[host] = own + 1
             return state.machine.exchange()

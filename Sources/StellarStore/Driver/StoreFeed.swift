@@ -1,11 +1,11 @@
 import StellarSystem
 
-/// The changes of a bucket, for a reader of any speed. A slow reader gets several changes at once, and ``StoreNews/everything``
-/// where there were more than are kept for it.
+/// An async sequence of a bucket's changes that tolerates slow readers. A slow reader gets changes in batches, or
+/// ``StoreFeedEvent/everything`` if its backlog overflows.
 package struct StoreFeed: AsyncSequence, Sendable {
-    package typealias Element = StoreNews
+    package typealias Element = StoreFeedEvent
 
-    /// Entries that are kept for a reader. A reader that is further behind is quicker when it reads the whole bucket.
+    /// The maximum backlog in entries. A reader that is further behind is better off rereading the whole bucket.
     package static let limit = 1024
 
     let reader: FeedReader<Backlog>
@@ -16,7 +16,7 @@ package struct StoreFeed: AsyncSequence, Sendable {
     package struct Iterator: AsyncIteratorProtocol {
         let reader: FeedReader<Backlog>
 
-        package mutating func next() async -> StoreNews? { await reader.next() }
+        package mutating func next() async -> StoreFeedEvent? { await reader.next() }
     }
 
     struct Backlog: FeedBacklog {
@@ -34,7 +34,7 @@ package struct StoreFeed: AsyncSequence, Sendable {
             if entries.count > StoreFeed.limit { (entries, isOverflown) = ([], true) }
         }
 
-        mutating func take() -> StoreNews? {
+        mutating func take() -> StoreFeedEvent? {
             defer { (entries, isOverflown) = ([], false) }
             if isOverflown { return .everything }
             return entries.isEmpty ? nil : .entries(entries)
@@ -42,9 +42,9 @@ package struct StoreFeed: AsyncSequence, Sendable {
     }
 }
 
-/// What has changed in a bucket.
-package enum StoreNews: Sendable, Hashable {
+/// A change to a bucket.
+package enum StoreFeedEvent: Sendable, Hashable {
     case entries([StoreEntry])
-    /// More than is kept; the reader reads the whole bucket.
+    /// The backlog overflowed, so the reader must reread the whole bucket.
     case everything
 }

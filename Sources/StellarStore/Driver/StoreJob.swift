@@ -1,7 +1,7 @@
 import StellarStorage
 import Synchronization
 
-/// One input that waits for its transaction, and the outcome for the task that submitted it.
+/// A queued input, and its result for the task that submitted it.
 final class StoreJob: Sendable {
     private enum State {
         case pending
@@ -24,7 +24,7 @@ final class StoreJob: Sendable {
         self.alongside = alongside
     }
 
-    /// Sets the outcome; the first one counts.
+    /// Sets the result. Call it only once.
     func finish(_ outcome: Result<[StoreEntry], any Error>) {
         let waiting = state.withLock { state -> CheckedContinuation<[StoreEntry], any Error>? in
             switch state {
@@ -32,14 +32,14 @@ final class StoreJob: Sendable {
             case .awaited(let continuation):
                 state = .finished(outcome)
                 return continuation
-            case .finished: assertionFailure("a job has one outcome")
+            case .finished: assertionFailure("a job must finish only once")
             }
             return nil
         }
         waiting?.resume(with: outcome)
     }
 
-    /// Waits for the outcome; one task may. Cancelling it does not end the wait.
+    /// Waits for the result. Only one task may wait, and cancellation does not end the wait.
     var outcome: [StoreEntry] {
         get async throws {
             try await withCheckedThrowingContinuation { continuation in

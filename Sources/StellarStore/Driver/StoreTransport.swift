@@ -1,13 +1,13 @@
 /// Calls and streams to the stores of other nodes.
 package protocol StoreTransport: Sendable {
-    /// Every other node that is known.
+    /// Returns all other known nodes.
     func others() async -> [StorePeer]
-    /// Opens a stream for an exchange with a node, for `body`.
+    /// Opens an exchange stream to a node, and passes it to `body`.
     func exchange<Outcome: Sendable>(
         with name: String,
         _ body: @Sendable (StoreChannel) async throws -> Outcome
     ) async throws -> Outcome
-    /// Asks nodes how far they have the writes of `origin`, within `limit`.
+    /// Asks nodes for the stamp up to which they have the writes of `origin`, with the timeout `limit`.
     func seen(
         _ origin: String,
         by names: [String],
@@ -20,7 +20,7 @@ package struct StorePeer: Sendable, Hashable {
     package enum State: Sendable, Hashable {
         /// Alive or suspect.
         case alive
-        /// It may come back.
+        /// The node is down, but may come back.
         case dead
         /// It left the cluster, or gossip does not know it.
         case left
@@ -34,12 +34,12 @@ package struct StorePeer: Sendable, Hashable {
     }
 }
 
-/// One stream of an exchange, as each end has it.
+/// One end of an exchange's stream.
 package struct StoreChannel: Sendable {
     package var send: @Sendable ([UInt8]) async throws -> Void
-    /// Returns nil when the other side sends no more.
+    /// Returns nil when the other side has finished sending.
     package var receive: @Sendable () async throws -> [UInt8]?
-    /// Ends this side's messages.
+    /// Signals that this side has finished sending.
     package var finish: @Sendable () -> Void
 
     package init(
@@ -51,14 +51,14 @@ package struct StoreChannel: Sendable {
     }
 }
 
-/// Why a node's store could not speak with another one's.
+/// An error in syncing with another node's store.
 package struct StorePeerError: Error, Sendable, Hashable, CustomStringConvertible {
     package enum Code: Sendable, Hashable {
         /// No node has this name.
         case notFound
-        /// One of the two nodes cannot do it now; another node may.
+        /// One of the two nodes is unreachable or busy. Another node may work.
         case unavailable
-        /// No progress in time.
+        /// The exchange stalled.
         case timedOut
     }
 

@@ -1,15 +1,15 @@
-/// Which messages of other nodes may change the store. A peer that can write there decides what runs, and so is root on
-/// every node.
+/// Controls which messages from other nodes may change the store. A peer with write access decides what runs, so it is
+/// effectively root on every node.
 package enum StoreTrust: Sendable, Hashable {
-    /// All: a peer that can send gossip holds its key, or could as well write through the API.
+    /// Accept all messages. A peer that can gossip either has the gossip key or could also write through the API.
     case gossip
-    /// Exchanges over the API, which requires certificates. Gossip, which any host can send, announces writes and carries no
-    /// contents.
+    /// Accept entries only from exchanges over the API, which requires certificates. Gossip is unauthenticated, so it
+    /// only announces writes and carries no data.
     case exchanges
-    /// None: the API is for this host alone, and any host can send gossip.
+    /// Accept nothing, because the API is local only and gossip is unauthenticated.
     case nobody
 
-    /// Whether a message of gossip may reach the store.
+    /// Whether a gossip message may be passed to the store.
     package func accepts(_ message: [UInt8]) -> Bool {
         switch self {
         case .gossip: true
@@ -18,7 +18,7 @@ package enum StoreTrust: Sendable, Hashable {
         }
     }
 
-    /// What is sent in place of a message; nil: nothing.
+    /// Returns the message to gossip in place of this one, or nil to send nothing.
     package func outgoing(
         _ message: [UInt8],
         about subject: String,

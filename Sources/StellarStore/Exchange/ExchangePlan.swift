@@ -1,13 +1,13 @@
 import StellarSystem
 
-/// With which node to exchange next, and when. Many reasons become one exchange; there is one at a time.
+/// Schedules exchanges. Requests are coalesced, and only one exchange runs at a time.
 struct ExchangePlan: Sendable {
     struct Wanted: Sendable {
         var at: MonotonicTime
         /// nil: any node.
         var peer: String?
         var isFull: Bool
-        /// Wanted only for missing writes, which gossip may bring until then.
+        /// Whether the only reason is missing writes, which gossip may still deliver first.
         var isForGap: Bool
     }
 
@@ -16,9 +16,9 @@ struct ExchangePlan: Sendable {
     private(set) var running: String?
     private var earliest = MonotonicTime(nanoseconds: .min)
     private(set) var failures = 0
-    /// Exchanges of everything in a row after which the two were not equal.
+    /// The number of consecutive full exchanges after which the two nodes still differed.
     var fruitless = 0
-    /// Exchanges in a row after which writes were still missing.
+    /// The number of consecutive exchanges after which writes were still missing.
     var gaps = 0
 
     mutating func want(_ peer: String?, at: MonotonicTime, isFull: Bool = false, isForGap: Bool = false) {
@@ -27,7 +27,7 @@ struct ExchangePlan: Sendable {
             return
         }
         wanted.at = min(wanted.at, at)
-        // An exchange of everything stays with its peer.
+        // A pending full exchange keeps its peer.
         if let peer, isFull || !wanted.isFull { wanted.peer = peer }
         wanted.isFull = wanted.isFull || isFull
         wanted.isForGap = wanted.isForGap && isForGap
@@ -40,7 +40,7 @@ struct ExchangePlan: Sendable {
         return max(wanted.at, earliest)
     }
 
-    /// Takes the wanted exchange, if it is due.
+    /// Removes and returns the pending exchange if it is due.
     mutating func take(now: MonotonicTime) -> Wanted? {
         guard let due, due <= now else { return nil }
         defer { wanted = nil }

@@ -1,16 +1,17 @@
-/// One comparison of two nodes, on a stream: afterwards both have what either had when it began.
+/// The anti-entropy protocol between two nodes. Afterwards, each has all entries that either had at the start.
 ///
-/// Only one of the two sends at a time, so that neither waits for the other to read:
+/// Only one side sends at a time, so they cannot deadlock:
 ///
 ///     caller   hello                                      entries…  end
 ///     called          hello  entries…  end                               done
 ///
-/// Each node sends every entry that the other's vector does not cover, from one copy of its state; so the other may apply
-/// its vector. A node that has forgotten tombstones that the other has not seen sends all that it has, and the other removes
-/// the rest (``StoreCatchUp/Snapshot``). At the end each has a sum of what both together have, by its own count; if the sums
-/// differ, one of the two does not have what its vector says, and everything is exchanged.
+/// Each node sends, from one snapshot of its state, every entry that the peer's version vector does not cover. The peer
+/// can therefore adopt the sender's vector. A node that has purged tombstones that the peer has not seen sends all of
+/// its entries, and the peer removes any others (``StoreCatchUp/Snapshot``). Finally, each side computes a digest of
+/// the merged contents. If the digests differ, one node lacks entries that its vector claims, and a full exchange
+/// follows.
 package struct StoreExchange: Sendable {
-    /// Bytes of a message, at most.
+    /// The maximum message size in bytes.
     package static let maximumMessageBytes = StoreLimits.exchangeMessage
 
     package let isCaller: Bool
@@ -26,27 +27,27 @@ package struct StoreExchange: Sendable {
     private var theirs: StoreExchangeMessage.Hello?
     private var toSend: ArraySlice<StoreEntry> = []
     private var keys: Set<StoreKey> = []
-    /// The sum of what both have, as far as it is known here: live entries, and the tombstones that neither can have forgotten.
+    /// The digest of the merged contents so far: live entries, and the tombstones that neither node can have purged.
     private var digest: UInt64
     private var floor = StoreStamp.zero
     private(set) var outcome: Outcome?
 
     private enum State: Sendable {
-        /// Waits for the other's hello.
+        /// Waiting for the peer's hello.
         case greeting
-        /// Waits for its entries.
+        /// Waiting for the peer's entries.
         case receiving
-        /// All its entries are here, and are written to the disk.
+        /// All of the peer's entries have arrived and are being written to disk.
         case storing
         case sending
-        /// The caller waits for done.
+        /// The caller is waiting for `done`.
         case closing
         case over
     }
 
     struct Outcome: Sendable {
         var peer: String
-        /// The other's vector at the beginning.
+        /// The peer's vector at the start.
         var theirs: VersionVector
         var both: VersionVector
         var isFull: Bool
@@ -70,14 +71,14 @@ package struct StoreExchange: Sendable {
 
     // MARK: Events
 
-    /// The stream is open.
+    /// Starts the exchange once the stream is open.
     package mutating func start() -> [StoreExchangeEffect] {
         isCaller ? [send(hello)] : []
     }
 
-    /// A message came.
+    /// Handles a message from the peer.
     ///
-    /// - Throws: where it cannot be decoded, or cannot come now: the exchange has failed.
+    /// - Throws: ``StoreWireError`` if the message is malformed or unexpected, which fails the exchange.
     package mutating func receive(_ bytes: some Collection<UInt8>) throws(StoreWireError) -> [StoreExchangeEffect] {
         switch (state, try StoreExchangeMessage(bytes)) {
         case (.greeting, .hello(let theirs)):
@@ -114,7 +115,7 @@ package struct StoreExchange: Sendable {
         }
     }
 
-    /// What came in the last ``StoreExchangeEffect/store(_:)`` is on the disk.
+    /// Continues once the input of the last ``StoreExchangeEffect/store(_:)`` is on disk.
     package mutating func stored() -> [StoreExchangeEffect] {
         guard state == .storing else { return [] }
         if isCaller { return beginSending() }
@@ -122,7 +123,7 @@ package struct StoreExchange: Sendable {
         return [send(.done(digest)), .finished]
     }
 
-    /// All before ``StoreExchangeEffect/more`` was sent.
+    /// Continues once all messages before ``StoreExchangeEffect/more`` have been sent.
     package mutating func next() -> [StoreExchangeEffect] {
         guard state == .sending else { return [] }
         var batch: [StoreEntry] = []
@@ -137,7 +138,7 @@ package struct StoreExchange: Sendable {
         return [send(.end(isCaller ? digest : 0))]
     }
 
-    // MARK: What follows
+    // MARK: Steps
 
     private var hello: StoreExchangeMessage {
         .hello(
@@ -155,7 +156,7 @@ package struct StoreExchange: Sendable {
 
     private var isFull: Bool { wantedFull || theirs?.isFull ?? false }
 
-    /// The greatest tombstone that is forgotten here and that the other has not seen, and the reverse.
+    /// The newest tombstone that one side has purged and the other has not seen.
     private var missedThere: StoreStamp? { theirs.flatMap { purged.greatest(missedBy: $0.vector) } }
     private var missedHere: StoreStamp? { theirs.flatMap { $0.purged.greatest(missedBy: vector) } }
 
@@ -169,7 +170,7 @@ package struct StoreExchange: Sendable {
 
     private mutating func take(_ entries: [StoreEntry]) -> StoreInput {
         let (missed, missedHere) = (missedThere, missedHere)
-        /// A delete that is earlier than a forgotten one says nothing about what came between the two.
+        /// A tombstone that is older than a purged one says nothing about the writes between the two.
         func saysNothing(_ held: StoreEntry, _ forgotten: StoreStamp?) -> Bool {
             forgotten.map { held.isTombstone && held.stamp <= $0 } ?? false
         }
@@ -189,7 +190,7 @@ package struct StoreExchange: Sendable {
         entry.isTombstone && entry.stamp <= floor ? 0 : entry.digest
     }
 
-    /// Removes from the sum what the other node has deleted and forgotten.
+    /// Subtracts from the digest the entries that the peer has deleted and purged.
     private mutating func forgetDeleted() {
         guard let missed = missedHere else { return }
         for entry in contents.allLiving where entry.stamp <= missed && !keys.contains(entry.key) {
@@ -211,13 +212,13 @@ package struct StoreExchange: Sendable {
     }
 }
 
-/// What an exchange wants done, in order.
+/// An action that an exchange asks its driver to perform. Effects must run in order.
 package enum StoreExchangeEffect: Sendable, Hashable {
     case send([UInt8])
-    /// Goes into a transaction; once that is committed, ``StoreExchange/stored()``. No message is given to it before.
+    /// Commit this input, and then call ``StoreExchange/stored()``. Deliver no messages until then.
     case store(StoreInput)
-    /// Once what was before it is sent: ``StoreExchange/next()``.
+    /// Call ``StoreExchange/next()`` once the preceding messages have been sent.
     case more
-    /// The exchange is over: ``StoreMachine/exchangeEnded(_:failed:now:using:)``.
+    /// The exchange is complete. Call ``StoreMachine/exchangeEnded(_:failed:now:using:)``.
     case finished
 }

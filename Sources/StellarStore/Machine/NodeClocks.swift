@@ -2,10 +2,10 @@ import StellarSystem
 
 /// The wall clocks of the other live nodes, as they reported them.
 ///
-/// Each is kept as its distance to this node's monotonic clock. So it continues between two reports, whatever happens to
-/// this node's own wall clock. A clock is wrong by the time that its report took.
+/// Each clock is stored as an offset from this node's monotonic clock, so it keeps advancing between reports even if
+/// the local wall clock jumps. Its error is the network delay of the report.
 struct NodeClocks: Sendable {
-    /// By node, in milliseconds.
+    /// The offsets in milliseconds, keyed by node name.
     private var distances: [String: Int64] = [:]
 
     mutating func report(_ node: String, _ unixMilliseconds: UInt64, now: MonotonicTime) {
@@ -20,7 +20,7 @@ struct NodeClocks: Sendable {
         distances.values.max().map { UInt64(max($0 + Self.milliseconds(now), 0)) }
     }
 
-    /// By node, how far its clock is ahead of this node's wall clock.
+    /// Returns how far each node's clock is ahead of this node's wall clock.
     func offsets(now: StoreTime) -> [String: Duration] {
         let own = Int64(clamping: now.unixMilliseconds)
         return distances.mapValues { .milliseconds($0 + Self.milliseconds(now.monotonic) - own) }

@@ -1,17 +1,17 @@
-/// A dictionary that is cheap to copy while it changes.
+/// A dictionary that stays cheap to mutate while copies of it exist.
 ///
-/// The first change after a copy of a Swift dictionary copies all of it. An exchange has a copy of the store, and in a
-/// burst of writes there is always one: half the time went into copies of what had not changed. Here recent changes are
-/// apart, and only they are copied.
+/// The first mutation after copying a Swift dictionary copies all of its contents. Every exchange holds a copy of the
+/// store, and during a burst of writes an exchange is always running, so half of the time went into copying unchanged
+/// data. This type keeps recent changes in a small overlay, and copies only that.
 struct SnapshotDictionary<Key: Hashable & Sendable, Value: Sendable>: Sendable {
-    /// Values up to which a copy of all is cheap enough.
+    /// The size up to which copying the whole dictionary is cheap enough.
     static var fewest: Int { 512 }
-    /// The part of the whole that the changes may be. They are copied for each copy that is taken, and when they are too
-    /// many, the whole is copied with them: so many values for each change.
+    /// The overlay may grow to 1/`part` of the dictionary before it is merged. A merge copies everything, so the
+    /// amortized cost is `part` values per change.
     static var part: Int { 8 }
 
     private var base: [Key: Value] = [:]
-    /// Changes to ``base``; nil is removed.
+    /// The overlay of changes to ``base``. A nil value marks a removed key.
     private var recent: [Key: Value?] = [:]
     private(set) var count = 0
 
@@ -22,7 +22,7 @@ struct SnapshotDictionary<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         return base[key]
     }
 
-    /// - Returns: what was under the key.
+    /// - Returns: The previous value.
     @discardableResult
     mutating func updateValue(_ value: Value, forKey key: Key) -> Value? {
         let old: Value?
@@ -37,7 +37,7 @@ struct SnapshotDictionary<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         return old
     }
 
-    /// - Returns: what was under the key.
+    /// - Returns: The removed value.
     @discardableResult
     mutating func removeValue(forKey key: Key) -> Value? {
         let old: Value?
@@ -65,7 +65,7 @@ struct SnapshotDictionary<Key: Hashable & Sendable, Value: Sendable>: Sendable {
         recent = [:]
     }
 
-    /// All values, in no order.
+    /// All values, unordered.
     var values: [Value] {
         guard !recent.isEmpty else { return Array(base.values) }
         var all: [Value] = []

@@ -1,30 +1,30 @@
 import StellarSystem
 
-/// How old deletes and absences are, by the time that this store has run.
+/// Tracks the age of tombstones and absent members, measured in the store's total uptime.
 ///
-/// A wall clock jumps, and stamps follow the one that is furthest ahead. So ages count the node's monotonic clock, over all
-/// lives of its daemon. While the daemon is down, nothing gets older for it.
+/// Wall clocks can jump, and stamps follow the fastest one. Ages therefore use the node's monotonic clock, accumulated
+/// across daemon restarts. Nothing ages while the daemon is down.
 ///
-/// Deletes need no age of their own. The store remembers what it had when the present generation began, and one generation
-/// before. What the earlier vector covers is at least as old as a generation is long, and at most twice as old when it is
-/// found.
+/// Tombstones do not store their own age. Instead, the store records its version vector at the start of the current and
+/// the previous generation. Anything that the older vector covers is at least one generation old, and is detected
+/// before it is two generations old.
 package struct StoreAges: Sendable, Hashable {
-    /// How long the store has run.
+    /// The store's total uptime.
     package var ran = Duration.zero
-    /// ``ran`` when the present generation began.
+    /// The value of ``ran`` at the start of the current generation.
     package var generation = Duration.zero
-    /// What the store had then.
+    /// The version vector at the start of the current generation.
     package var young = VersionVector()
-    /// What it had when the generation before began.
+    /// The version vector at the start of the previous generation.
     package var old = VersionVector()
 
     package init() {}
 
-    /// The ages at a later moment.
+    /// Returns the ages at a later uptime.
     ///
     /// - Parameters:
-    ///   - vector: what the store has now.
-    ///   - length: of a generation.
+    ///   - vector: The store's current version vector.
+    ///   - length: The length of a generation.
     func advanced(to ran: Duration, _ vector: VersionVector, generation length: Duration) -> StoreAges {
         var ages = self
         ages.ran = ran
@@ -56,6 +56,6 @@ extension StoreAges {
 }
 
 extension Duration {
-    /// Without a fraction, and without a sign: a negative duration has none.
+    /// The duration in whole milliseconds; 0 if it is negative.
     var wholeMilliseconds: UInt64 { UInt64(max(wholeNanoseconds / 1_000_000, 0)) }
 }

@@ -1,16 +1,17 @@
-/// All that a node holds: by key, and by origin and stamp, so that what another node misses is found without a search of
-/// everything. A value: an exchange works on a copy, while the original changes.
+/// All entries of a node, indexed by key and by origin and stamp. The second index finds the entries that another node
+/// lacks without a full scan. This is a value type, so an exchange can use a snapshot while the original changes.
 struct StoreContents: Sendable {
-    /// Live entries and tombstones, apart: a day's tombstones may be many more than the entries that are read all the time.
+    /// Live entries are kept apart from tombstones, because a day's tombstones can far outnumber the entries that are
+    /// actually read.
     private var living: [ExactText: SnapshotDictionary<ExactText, StoreEntry>] = [:]
     private var dead = SnapshotDictionary<StoreKey, StoreEntry>()
     private var writes: [String: StoreWrites] = [:]
     private var deletes = StoreWrites()
     private(set) var count = 0
-    /// Grows with each change.
+    /// Increases with every change.
     private(set) var revision = 0
-    /// The sum of the digests of live entries, which does not depend on their order. Tombstones do not count: nodes forget
-    /// them at different times.
+    /// The order-independent sum of the digests of all live entries. Tombstones are excluded, because nodes purge them
+    /// at different times.
     private(set) var digest: UInt64 = 0
     private var deadDigest: UInt64 = 0
 
@@ -20,7 +21,7 @@ struct StoreContents: Sendable {
 
     var tombstoneCount: Int { dead.count }
 
-    /// In the order of keys.
+    /// All tombstones, sorted by key.
     var tombstones: [StoreEntry] { dead.values.sorted { $0.key < $1.key } }
 
     mutating func put(_ entry: StoreEntry) {
@@ -67,31 +68,31 @@ struct StoreContents: Sendable {
         return entry.origin == write.origin && entry.stamp == write.stamp
     }
 
-    /// The sum of the digests of tombstones after `floor`; up to it a node may have forgotten some.
+    /// Returns the sum of the digests of the tombstones after `floor`. A node may have purged older ones.
     func tombstoneDigest(after floor: StoreStamp) -> UInt64 {
-        // Nearly all are after it, so those before it are subtracted.
+        // Nearly all are after `floor`, so subtract the others from the total.
         deletes.upTo(floor).reduce(deadDigest) { sum, write in
             isCurrent(write) ? sum &- (dead[write.key]?.digest ?? 0) : sum
         }
     }
 
-    /// The living ones of a bucket, in the order of their keys.
+    /// Returns a bucket's live entries, sorted by key.
     func entries(_ bucket: String, prefix: String) -> [StoreEntry] {
         (living[ExactText(bucket)]?.values ?? [])
             .filter { $0.key.key.utf8.starts(with: prefix.utf8) }
             .sorted { $0.key < $1.key }
     }
 
-    /// The names of the buckets that have something alive.
+    /// The names of the buckets that have live entries.
     var bucketNames: [String] { living.keys.sorted().map(\.text) }
 
-    /// Everything alive, in no order.
+    /// All live entries, unordered.
     var allLiving: [StoreEntry] { living.values.flatMap(\.values) }
 
-    /// Everything, tombstones too, in the order of keys.
+    /// All entries including tombstones, sorted by key.
     var all: [StoreEntry] { (allLiving + dead.values).sorted { $0.key < $1.key } }
 
-    /// What a vector does not cover: by origin, in the order of stamps.
+    /// Returns the entries that a vector does not cover, sorted by origin and then by stamp.
     func entries(beyond vector: VersionVector) -> [StoreEntry] {
         writes.keys.sorted().flatMap { origin -> [StoreEntry] in
             guard let writes = writes[origin] else { return [] }

@@ -1,10 +1,10 @@
-/// Counts of what came, and of its outcome. They only grow.
+/// Replication statistics. The counters only increase.
 package struct StoreCounters: Sendable, Hashable {
-    /// Entries that replaced what was held.
+    /// Entries that replaced the local version.
     package var applied = 0
-    /// Entries that were older than what was held, or deleted since.
+    /// Entries that were older than the local version, or already deleted.
     package var stale = 0
-    /// Runs that came before the runs that they follow.
+    /// Runs that arrived out of order.
     package var gaps = 0
     package var quarantined = 0
     package var purged = 0
@@ -12,12 +12,12 @@ package struct StoreCounters: Sendable, Hashable {
     package var undecodable = 0
     package var exchanges = 0
     package var failedExchanges = 0
-    /// Exchanges of everything.
+    /// Full exchanges.
     package var fullExchanges = 0
-    /// Exchanges after which the two nodes were not equal.
+    /// Exchanges after which the two nodes still differed.
     package var differences = 0
     package var probes = 0
-    /// How often own writes were sent to a node that gossip had missed.
+    /// Resends of local writes to a node that gossip had missed.
     package var resent = 0
 
     static func += (left: inout StoreCounters, right: StoreCounters) {

@@ -1,6 +1,6 @@
 import Glibc
 
-/// A bucket and a key in it. Both are compared as the bytes of their UTF-8.
+/// A bucket and a key within it. Both are compared as UTF-8 bytes.
 package struct StoreKey: Sendable, Hashable, Comparable {
     package var bucket: String
     package var key: String
@@ -25,7 +25,8 @@ package struct StoreKey: Sendable, Hashable, Comparable {
     }
 }
 
-/// A text as its bytes: Swift takes "é" and "e" with an accent for equal, the disk and the digest do not.
+/// A string that compares by its bytes. Swift treats composed and decomposed "é" as equal, but the database and digests
+/// do not.
 struct ExactText: Sendable, Hashable, Comparable {
     let text: String
 
@@ -50,22 +51,22 @@ struct ExactText: Sendable, Hashable, Comparable {
         }
     }
 
-    /// Of as many bytes as both have: below 0 if the left ones come first.
+    /// Compares the common prefix. Returns a negative number if `left` sorts first.
     private static func order(_ left: UnsafeBufferPointer<UInt8>, _ right: UnsafeBufferPointer<UInt8>) -> Int32 {
         guard let first = left.baseAddress, let second = right.baseAddress else { return 0 }
         return memcmp(first, second, min(left.count, right.count))
     }
 
-    /// A text's UTF-8 itself takes its bytes one by one.
+    /// Uses contiguous storage, because iterating over a string's UTF-8 view is slow.
     private func withBytes<Result>(_ body: (UnsafeBufferPointer<UInt8>) -> Result) -> Result {
         text.utf8.withContiguousStorageIfAvailable(body) ?? Array(text.utf8).withUnsafeBufferPointer(body)
     }
 }
 
-/// A write that a client wants.
+/// A write requested by a client.
 package struct StoreChange: Sendable, Hashable {
     package var key: StoreKey
-    /// nil deletes.
+    /// The new value, or nil to delete the key.
     package var value: [UInt8]?
 
     package init(_ key: StoreKey, _ value: [UInt8]?) {
@@ -73,12 +74,12 @@ package struct StoreChange: Sendable, Hashable {
         self.value = value
     }
 
-    /// - Parameter value: nil deletes.
+    /// - Parameter value: The new value, or nil to delete the key.
     package init(_ bucket: String, _ key: String, _ value: [UInt8]?) {
         self.init(StoreKey(bucket, key), value)
     }
 
-    /// - Throws: The limit that it breaks.
+    /// - Throws: ``StoreError`` for the limit that the change exceeds.
     package func check() throws(StoreError) {
         guard !key.bucket.isEmpty, key.bucket.utf8.count <= StoreLimits.bucket else { throw .bucket(key.bucket) }
         guard !key.key.isEmpty, key.key.utf8.count <= StoreLimits.key else { throw .key(key.key) }
@@ -86,14 +87,13 @@ package struct StoreChange: Sendable, Hashable {
     }
 }
 
-/// What is under a key: a value, or the tombstone of a deleted one; when it was written, and by which node.
+/// A key's value or tombstone, with the stamp and the node that wrote it.
 ///
-/// Of two entries under one key the later one wins everywhere, and of two of one stamp the one of the greater origin. A node
-/// gives a stamp twice only if it lost a part of its disk and its clock was set back; then the content decides, so that all
-/// nodes decide alike.
+/// Conflicts are resolved by last writer wins, with ties broken by the greater origin. A node reuses a stamp only if it
+/// lost data and its clock was set back. The content then breaks the tie, so that all nodes still agree.
 package struct StoreEntry: Sendable, Hashable {
     package let key: StoreKey
-    /// nil: it was deleted.
+    /// The value, or nil for a tombstone.
     package let value: [UInt8]?
     package let stamp: StoreStamp
     /// The name of the node that wrote it.
@@ -119,12 +119,12 @@ package struct StoreEntry: Sendable, Hashable {
         }
     }
 
-    /// Bytes that it takes in a message, and a few more.
+    /// An upper estimate of the encoded size in bytes.
     var encodedBytes: Int {
         key.bucket.utf8.count + key.key.utf8.count + origin.utf8.count + (value?.count ?? 0) + 24
     }
 
-    /// What it adds to the digest of what a node holds.
+    /// The entry's contribution to the store's digest.
     var digest: UInt64 {
         var hash = StoreHash()
         hash.add(key.bucket)
@@ -136,8 +136,8 @@ package struct StoreEntry: Sendable, Hashable {
     }
 }
 
-/// FNV-1a of 64 bits, mixed at the end so that sums of many hashes keep all bits apart. It does not resist a peer that wants
-/// two contents to look alike: such a peer may write, too.
+/// 64-bit FNV-1a with a final mixing step, so that sums of hashes stay well distributed. It is not collision resistant,
+/// which is acceptable because a peer that could exploit that can also write.
 package struct StoreHash {
     private var state: UInt64 = 0xCBF2_9CE4_8422_2325
 
@@ -145,7 +145,7 @@ package struct StoreHash {
 
     mutating func add(_ bytes: some Sequence<UInt8>) {
         for byte in bytes { state = (state ^ UInt64(byte)) &* 0x100_0000_01B3 }
-        // The end of one is not the beginning of the next.
+        // Add a separator, so that field boundaries affect the hash.
         state = (state ^ 0x100) &* 0x100_0000_01B3
     }
 
@@ -158,7 +158,7 @@ package struct StoreHash {
         add((0..<8).lazy.map { UInt8(truncatingIfNeeded: number >> (8 * $0)) })
     }
 
-    /// Mixed as SplitMix64 does (Steele, Lea, Flood 2014).
+    /// The hash, finalized as in SplitMix64 (Steele, Lea, Flood 2014).
     package var value: UInt64 {
         var value = state
         value = (value ^ (value >> 30)) &* 0xBF58_476D_1CE4_E5B9
@@ -167,26 +167,26 @@ package struct StoreHash {
     }
 }
 
-/// Why something cannot be written.
+/// The reason why a write was rejected.
 package enum StoreError: Error, Sendable, Hashable, CustomStringConvertible {
     case bucket(String)
     case key(String)
-    /// Its bytes.
+    /// The value is too large. The payload is its size in bytes.
     case value(Int)
-    /// The store has all the keys that it may have.
+    /// The store has reached its limit of keys.
     case full
     /// The clock is beyond ``StoreStamp/latest``.
     case clock
-    /// The store stops: its node's daemon ends.
+    /// The store has stopped because the daemon is shutting down.
     case stopping
 
     package var description: String {
         switch self {
-        case .bucket(let name): "the bucket \(String(reflecting: name)) must have 1 to \(StoreLimits.bucket) bytes"
-        case .key(let key): "the key \(String(reflecting: key)) must have 1 to \(StoreLimits.key) bytes"
-        case .value(let count): "the value has \(count) bytes; at most \(StoreLimits.value) can be kept"
-        case .full: "the store holds \(StoreLimits.entries) keys; delete some"
-        case .clock: "this computer's clock is beyond the year 2100; set it right"
+        case .bucket(let name): "bucket name \(String(reflecting: name)) must be 1 to \(StoreLimits.bucket) bytes long"
+        case .key(let key): "key \(String(reflecting: key)) must be 1 to \(StoreLimits.key) bytes long"
+        case .value(let count): "the value is too large (\(count) bytes; the limit is \(StoreLimits.value))"
+        case .full: "the store is full (\(StoreLimits.entries) keys); delete some keys"
+        case .clock: "this node's clock is past the year 2100; set the correct time"
         case .stopping: "the store is stopping"
         }
     }

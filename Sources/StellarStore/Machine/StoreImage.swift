@@ -1,8 +1,8 @@
-/// A node for which tombstones wait.
+/// A node that must receive a tombstone before the tombstone can be purged.
 package struct StoreMember: Sendable, Hashable {
     package let name: String
-    /// Since when it is dead or left, in the time that this store has run (``StoreAges/ran``); nil: it is alive, or was when
-    /// this was written.
+    /// The store uptime (``StoreAges/ran``) at which the node went down or left; nil if it was alive when this was
+    /// written.
     package var lostSince: Duration?
 
     package init(name: String, lostSince: Duration?) {
@@ -15,7 +15,7 @@ package struct StoreMember: Sendable, Hashable {
 package enum StoreQuarantineReason: String, Sendable, Hashable, CaseIterable {
     /// Its stamp is beyond ``StoreStamp/latest``.
     case farFuture
-    /// Its origin was lost for so long that nothing shows any more whether it was deleted since.
+    /// Its origin was away for so long that any tombstone for it may have been purged.
     case perhapsDeleted
 }
 
@@ -30,16 +30,16 @@ package struct StoreQuarantined: Sendable, Hashable {
     }
 }
 
-/// All that a node has on its disk.
+/// A node's complete on-disk state.
 package struct StoreImage: Sendable, Hashable {
     package var entries: [StoreEntry]
     package var vector: VersionVector
-    /// By origin, up to which stamp some of its tombstones may be forgotten here.
+    /// For each origin, the stamp up to which its tombstones may have been purged here.
     package var purged: VersionVector
     package var members: [StoreMember]
     package var quarantined: [StoreQuarantined]
     package var ages: StoreAges
-    /// A stamp that was given or seen, which may be in nothing else.
+    /// The greatest stamp issued or seen, which may not appear anywhere else.
     package var latest: StoreStamp
 
     package init(

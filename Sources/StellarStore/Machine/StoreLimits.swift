@@ -1,70 +1,76 @@
-/// The limits of what the store takes.
+/// The store's size limits.
 package enum StoreLimits {
-    /// Bytes of a bucket's name: they are names of services.
+    /// The maximum length of a bucket name in bytes. Buckets are named after services.
     package static let bucket = 255
-    /// Bytes of a key: two names of 253, and room.
+    /// The maximum length of a key in bytes: two 253-byte names with room to spare.
     package static let key = 1 << 10
-    /// Bytes of a value. An app of hundreds of services has a tenth of it.
+    /// The maximum size of a value in bytes. An app with hundreds of services needs a tenth of this.
     package static let value = 1 << 20
-    /// Keys, those of tombstones with them. All of them are in memory: made for thousands.
+    /// The maximum number of keys, including tombstones. All are kept in memory, and the store is designed for
+    /// thousands.
     package static let entries = 1 << 20
-    /// Quarantined entries, which wait for a person to decide; beyond that the earliest is dropped.
+    /// The maximum number of quarantined entries. Beyond it, the oldest is dropped.
     package static let quarantined = 1024
-    /// Bytes of quarantined entries.
+    /// The maximum total size of quarantined entries in bytes.
     package static let quarantinedBytes = 16 << 20
-    /// Nodes that ever wrote. With the longest names, two vectors of them fill half of a message of an exchange.
+    /// The maximum number of nodes that have ever written. With the longest names, two version vectors fill half of an
+    /// exchange message.
     package static let origins = 4096
-    /// Nodes for which tombstones wait: as many as a node remembers as peers. With the longest names they fill a quarter of a
-    /// message of an exchange.
+    /// The maximum number of members, equal to the number of peers that a node remembers. With the longest names, they
+    /// fill a quarter of an exchange message.
     static let members = 4096
-    /// Bytes of one message of an exchange: a value, or all vectors of the most nodes.
+    /// The maximum size of an exchange message in bytes. It fits the largest value, or the vectors of the largest
+    /// cluster.
     package static let exchangeMessage = 4 << 20
-    /// Bytes of entries in one of them, unless one entry alone has more: what is written to the disk at once, and kept for a
-    /// slow peer.
+    /// The target size of a batch of entries in bytes, unless a single entry is larger. A batch is written in one
+    /// transaction, and buffered for a slow peer.
     static let exchangeBatch = 256 << 10
-    /// Runs of one origin that arrived before the runs that they follow. The exchange brings any beyond it.
+    /// The maximum number of out-of-order runs to buffer per origin. An exchange delivers the rest.
     static let lateRuns = 1024
-    /// Entries from an exchange that may be passed on; they have to fit one message anyway.
+    /// The maximum number of entries from an exchange to forward by gossip. They must fit in one message anyway.
     static let learnt = 64
-    /// Origins in one notice.
+    /// The maximum number of origins in one notice.
     static let noticed = 16
 }
 
-/// How the store keeps its copies the same. All nodes should have the same values.
+/// The replication settings. All nodes should use the same values.
 package struct StoreConfiguration: Sendable, Hashable {
-    /// Bytes of a message of fresh entries: with what encryption, a label and a checksum add, it fits a datagram of 1400.
+    /// The maximum size of a gossip message in bytes. With encryption, label and checksum, it fits in a 1400-byte
+    /// datagram.
     package var gossipBytes = 1024
-    /// From a write until it is sent directly to nodes that have not reported it, and between two such rounds. By then
-    /// gossip has brought it to nearly all of thirty nodes.
+    /// The delay before a write is resent directly to nodes that have not acknowledged it, and between resends. By
+    /// then, gossip has reached nearly all of thirty nodes.
     package var resendAfter = Duration.milliseconds(600)
-    /// From a change until the next probe of another node; then twice as long, and so on up to ``probeAtRest``.
+    /// The delay from a change to the next probe. It doubles with each probe, up to ``probeAtRest``.
     package var probeAfterChange = Duration.seconds(1)
-    /// Between two probes while nothing changes. A probe is a hundred bytes, and ensures that no two nodes stay different.
+    /// The probe interval while nothing changes. A probe is about 100 bytes, and ensures that no two nodes stay out of
+    /// sync.
     package var probeAtRest = Duration.seconds(15)
-    /// How long gossip has to bring what is missing, before an exchange fetches it.
+    /// How long to wait for gossip to deliver missing writes before an exchange fetches them.
     package var gapTimeout = Duration.milliseconds(500)
-    /// Between the beginnings of two exchanges of a node. At a thousand writes a second each brings about a thousand.
+    /// The minimum time between the starts of two exchanges. At 1000 writes per second, each carries about 1000
+    /// entries.
     package var exchangeInterval = Duration.seconds(1)
-    /// Doubled with each failure in a row, up to this.
+    /// The maximum retry delay. The delay doubles with each consecutive failure.
     package var longestRetry = Duration.seconds(30)
-    /// Between two exchanges of everything, doubled with each that did not make the two nodes equal, up to
-    /// ``longestFullInterval``: only a bug causes that, and it must not cost more.
+    /// The minimum time between full exchanges. It doubles, up to ``longestFullInterval``, each time the nodes still
+    /// differ afterwards, which limits the cost of a bug.
     package var fullInterval = Duration.seconds(5)
     package var longestFullInterval = Duration.seconds(600)
-    /// Between two messages that report to an origin up to where this node has its writes.
+    /// The minimum time between acknowledgements to the same origin.
     package var seenInterval = Duration.milliseconds(300)
-    /// The least age of a tombstone that is forgotten, by ``StoreAges``; it is forgotten before it is twice as old. A node that
-    /// comes back with yesterday's disk still gets the deletes as deletes, without an exchange of everything.
+    /// The minimum age (``StoreAges``) at which a tombstone is purged; it is normally purged before twice that age. A
+    /// node that returns with yesterday's disk thus still receives the deletes, without a full exchange.
     package var tombstoneAge = Duration.seconds(24 * 3600)
-    /// How long tombstones wait for a member that is dead or left. One that comes back later gets everything, and entries
-    /// that it alone wrote before are quarantined where they could have been deleted.
+    /// How long tombstones are kept for a member that is down or has left. A member that returns later gets a full
+    /// snapshot, and its unreplicated writes are quarantined if their keys could have been deleted.
     package var lostMemberLimit = Duration.seconds(30 * 24 * 3600)
-    /// Between two searches for tombstones that can be forgotten, and two checks of the clocks.
+    /// The interval between tombstone purges and clock checks.
     package var purgeInterval = Duration.seconds(600)
-    /// How far a stamp can be ahead of the clocks of all other live nodes: more than clocks that are synchronized differ, and
-    /// datagrams take.
+    /// How far a stamp may be ahead of the clocks of all other live nodes. It exceeds normal clock drift plus network
+    /// delay.
     package var clockLead = Duration.seconds(10)
-    /// How far stamps are ahead of all clocks when a new epoch begins. Real time catches up with less soon.
+    /// How far stamps must be ahead of all clocks to start a new epoch. Real time soon catches up with a smaller lead.
     package var epochLead = Duration.seconds(600)
 
     package init() {}

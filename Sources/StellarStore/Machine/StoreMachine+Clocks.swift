@@ -1,11 +1,11 @@
 import StellarSystem
 
-/// How the store lives with wall clocks that are wrong.
+/// Handles wrong wall clocks.
 ///
-/// A clock that is ahead would move the stamps of all nodes, and then writes on two sides of a split would be ordered by
-/// chance until real time has caught up. So a node gives no stamp that is far ahead of every other live node's clock. Where
-/// it happens all the same (the node was alone, or all clocks were wrong), the nodes begin a new epoch of stamps once their
-/// clocks are right again.
+/// A clock that is ahead would advance the stamps of all nodes. Writes on different sides of a network partition would
+/// then be ordered arbitrarily until real time caught up. A node therefore never issues a stamp that is far ahead of
+/// every other live node's clock. If that happens anyway, because the node was alone or all clocks were wrong, the
+/// nodes start a new epoch once their clocks are correct.
 extension StoreMachine {
     /// The time of the next stamp: this node's wall clock, limited by the clocks of the other live nodes.
     func wall(now: StoreTime) -> UInt64 {
@@ -13,7 +13,7 @@ extension StoreMachine {
         return min(now.unixMilliseconds, latest + configuration.clockLead.wholeMilliseconds)
     }
 
-    /// By node, how far its wall clock is ahead of this node's, as far as it has reported it.
+    /// Returns how far each node's wall clock is ahead of this node's, for the nodes that have reported it.
     package func clockOffsets(now: StoreTime) -> [String: Duration] { clocks.offsets(now: now) }
 
     /// How far the latest stamp is ahead of all wall clocks.
@@ -22,10 +22,10 @@ extension StoreMachine {
         return .milliseconds(max(Int64(clock.last.milliseconds) - Int64(clamping: latest), 0))
     }
 
-    /// Wants a new epoch where stamps are far ahead of all clocks, and were at the last check.
+    /// Requests a new epoch if stamps have been far ahead of all clocks in two consecutive checks.
     ///
-    /// A write of a node that is cut off would lose against every write of the new epoch, also against earlier ones. So all
-    /// members have to be there.
+    /// All members must be present, because a disconnected node's writes would lose to every write of the new epoch,
+    /// even an earlier one.
     mutating func checkLead(now: StoreTime) {
         let isAhead = stampLead(now: now) > configuration.epochLead
         defer { wasAhead = isAhead }
@@ -35,10 +35,10 @@ extension StoreMachine {
         effects.append(.store(.beginEpoch))
     }
 
-    /// Begins an epoch with a write of its own, so that all nodes learn of it.
+    /// Starts a new epoch with a write, so that all nodes learn of it.
     mutating func beginEpoch(_ transaction: inout StoreTransaction, now: StoreTime) {
         clock.observe(transaction.greatest)
-        // Another node may have begun it since.
+        // Another node may have started it in the meantime.
         guard stampLead(now: now) > configuration.epochLead, clock.beginEpoch() else { return }
         let change = StoreChange(StoreBucket.store, "epoch/\(name)", Array("\(now.unixMilliseconds)".utf8))
         _ = write([change], &transaction, now: now)

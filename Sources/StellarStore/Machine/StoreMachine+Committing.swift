@@ -1,8 +1,8 @@
 import StellarSystem
 
-/// Commits: what is on the disk now is held, reported and passed on.
+/// Applies transactions that are on disk, and reports and forwards their entries.
 extension StoreMachine {
-    /// Commits a transaction that is on the disk. No other may have been begun since.
+    /// Applies a transaction that is on disk. It must be the most recently begun one.
     package mutating func commit(_ transaction: StoreTransaction, now: StoreTime) {
         assert(follows(transaction), "a transaction that does not follow the state was committed")
         defer { assert(holds(transaction), "the state does not hold what was committed") }
@@ -70,7 +70,8 @@ extension StoreMachine {
 
     // MARK: Broadcasts
 
-    /// Broadcasts own writes, in as many messages as they need. A notice stands for those that fit no message.
+    /// Broadcasts local writes, split across messages as needed. Writes that are too large are announced with a notice
+    /// instead.
     private mutating func broadcast(_ run: StoreRun) {
         var part = StoreRun(origin: run.origin, previous: run.previous, upTo: run.previous, entries: [])
         let overhead = run.origin.utf8.count + 24
@@ -108,7 +109,7 @@ extension StoreMachine {
         effects.append(.broadcast(StoreMessage.notice(holder: name, vector).encoded(), about: "notice \(name)"))
     }
 
-    /// Passes on what exchanges brought: the entries where they fit a message, and a notice that this node has them.
+    /// Forwards the results of exchanges: the entries if they fit in a message, and a notice that this node has them.
     mutating func passOnLearnt() {
         defer {
             learnt = []

@@ -1,6 +1,6 @@
-/// Decides what a transaction applies. Only the clock changes here: what cannot be written to the disk did not happen.
+/// Builds transactions. Only the clock changes here, so a transaction that cannot be written has no effect.
 extension StoreMachine {
-    /// Decides about inputs, in their order.
+    /// Builds a transaction from the inputs, in order.
     package mutating func begin(_ inputs: [StoreInput], now: StoreTime) -> StoreTransaction {
         var transaction = StoreTransaction()
         for input in inputs {
@@ -29,7 +29,7 @@ extension StoreMachine {
         return transaction
     }
 
-    // MARK: Through the transaction
+    // MARK: State including the pending transaction
 
     private func held(_ key: StoreKey, _ transaction: StoreTransaction) -> StoreEntry? {
         transaction.entries[key] ?? contents[key]
@@ -43,15 +43,15 @@ extension StoreMachine {
         transaction.entries[entry.key] = .some(entry)
         transaction.greatest = max(transaction.greatest, entry.stamp)
         transaction.counters.applied += 1
-        // A quarantined entry that is now known to be good, or that would not count any more.
+        // Release quarantined entries that this entry confirms or supersedes.
         release(&transaction) { item in
             item.entry.key == entry.key && (item.entry == entry || entry.supersedes(item.entry))
         }
     }
 
-    /// Advances the vector, also over late runs that follow now.
+    /// Advances the vector, including over buffered runs that are now in order.
     private func advance(_ origin: String, to stamp: StoreStamp, _ transaction: inout StoreTransaction) {
-        // Anyone can invent names, and a vector that fits no message would end all exchanges.
+        // Limit the origins: names can be forged, and a vector that exceeds the message size would break all exchanges.
         let isKnown = upTo(origin, transaction) > .zero || origin == name
         guard isKnown || vector.count + transaction.vector.count < StoreLimits.origins else { return }
         var reached = max(upTo(origin, transaction), stamp)
@@ -63,7 +63,7 @@ extension StoreMachine {
         transaction.greatest = max(transaction.greatest, reached)
     }
 
-    // MARK: Own writes
+    // MARK: Local writes
 
     mutating func write(
         _ changes: [StoreChange],
@@ -80,7 +80,7 @@ extension StoreMachine {
                 guard let stamp = clock.next(wall: wall(now: now)) else { throw .clock }
                 entries.append(StoreEntry(change.key, change.value, stamp: stamp, origin: name))
             }
-            // The clock is ahead of all that is held and in the transaction: these win.
+            // The clock is ahead of all stored and pending entries, so these writes win.
             for entry in entries { put(entry, &transaction) }
             if let last = entries.last?.stamp {
                 if transaction.own == nil {
@@ -97,17 +97,20 @@ extension StoreMachine {
         }
     }
 
-    // MARK: What others wrote
+    // MARK: Remote writes
 
-    /// Applies one entry, if it is newer than what is held.
+    /// Applies one entry if it is newer than the local one.
     ///
-    /// The difficult case is a key under which nothing is held, or only an old tombstone: the entry is new, or it was deleted
-    /// and the tombstone is forgotten. In an exchange the sender has reported its vector. If it has seen all tombstones that are forgotten here
-    /// (`missedBySender` is nil), the entry is alive. If it has not seen those up to `missedBySender`, then a later entry is
-    /// alive; one that the vector covers was here once and is deleted; and any other was written by a node that was lost for
-    /// so long that no tombstone waited for it. Such an entry is quarantined: nothing shows whether it was deleted.
+    /// The hard case is a key with no local entry, or only an old tombstone. The incoming entry is either new, or was
+    /// deleted by a tombstone that has since been purged. In an exchange, the sender's vector decides:
+    /// - If the sender has seen all tombstones that were purged here (`missedBySender` is nil), the entry is live.
+    /// - If the entry is newer than `missedBySender`, it is live.
+    /// - If the local vector covers the entry, it was here before and has been deleted.
+    /// - Otherwise its origin was away for so long that tombstones were not kept for it. The entry is quarantined,
+    ///   because there is no way to tell whether it was deleted.
     ///
-    /// - Parameter isExchange: Whether an exchange brought it. Of a sender in gossip nothing is known, so an exchange decides.
+    /// - Parameter isExchange: Whether the entry came from an exchange. Gossip carries no vector, so doubtful entries
+    ///   are left to an exchange.
     @discardableResult
     private func take(
         _ entry: StoreEntry,
@@ -125,14 +128,14 @@ extension StoreMachine {
             return .stale
         }
         let doubt = isExchange ? missed : max(purged.greatest, transaction.purged.values.max() ?? .zero)
-        // A delete that is earlier than a forgotten one says nothing about what came between the two.
+        // A tombstone that is older than a purged one says nothing about the writes between the two.
         let isOpen = held.map { held in held.isTombstone && held.stamp <= doubt ?? .zero } ?? true
         if let doubt, entry.stamp <= doubt, isOpen {
             if upTo(entry.origin, transaction) >= entry.stamp {
                 transaction.counters.stale += 1
                 return .stale
             }
-            // A delete of a key that is not here does no harm.
+            // Deleting a key that does not exist here is harmless.
             guard !entry.isTombstone else {
                 put(entry, &transaction)
                 return .taken
@@ -152,7 +155,7 @@ extension StoreMachine {
         case taken
         case stale
         case quarantined
-        /// An exchange has to decide.
+        /// The entry may have been deleted, so an exchange must decide.
         case doubtful
     }
 
@@ -161,7 +164,8 @@ extension StoreMachine {
         guard run.upTo.isPossible else { return }
         var isNew = verdicts.contains(.taken)
         let reached = upTo(run.origin, transaction)
-        // Anyone can invent names. Of an unknown node only a write counts; an exchange brings what others know of it.
+        // Names can be forged, so ignore an empty run from an unknown node. An exchange delivers what others know about
+        // it.
         guard reached > .zero || !run.entries.isEmpty else { return }
         if run.upTo > reached {
             let isWhole = !verdicts.contains(.doubtful)
@@ -186,7 +190,7 @@ extension StoreMachine {
         for member in [result.node] + result.members { count(member, &transaction, now: now) }
     }
 
-    /// Makes a node a member: it has made a write or an exchange, or another member counts it.
+    /// Adds a node as a member, because it has written, taken part in an exchange, or is listed by another member.
     private func count(_ node: String, _ transaction: inout StoreTransaction, now: StoreTime) {
         guard node != name, members[node] == nil, transaction.members[node] == nil,
             members.count + transaction.members.count < StoreLimits.members
@@ -194,8 +198,8 @@ extension StoreMachine {
         transaction.members[node] = StoreMember(name: node, lostSince: alive.contains(node) ? nil : ran(now: now))
     }
 
-    /// Applies a snapshot. An entry that the other node covers and does not hold was deleted, by a tombstone that is forgotten
-    /// there. One that it neither covers nor holds may have been deleted.
+    /// Applies a snapshot. A local entry that the peer's vector covers but the peer lacks was deleted, and its
+    /// tombstone purged. An entry that the peer neither covers nor has may have been deleted.
     private func apply(
         _ snapshot: StoreCatchUp.Snapshot,
         _ theirs: VersionVector,
@@ -214,7 +218,7 @@ extension StoreMachine {
 
     // MARK: Quarantine
 
-    /// - Returns: what was written; entries that are not quarantined any more are left out.
+    /// - Returns: The entries written. Entries that are no longer quarantined are skipped.
     private mutating func accept(
         _ entries: [StoreEntry],
         _ transaction: inout StoreTransaction,
@@ -222,7 +226,7 @@ extension StoreMachine {
     ) -> Result<[StoreEntry], StoreError> {
         let released = Set(transaction.released)
         let accepted = quarantined.filter { !released.contains($0) && entries.contains($0.entry) }.map(\.entry)
-        // Of two under one key the later one counts, as ever.
+        // For entries with the same key, the later one wins as usual.
         let inOrder = accepted.sorted { $1.supersedes($0) }
         let outcome = write(inOrder.map { StoreChange($0.key, $0.value) }, &transaction, now: now)
         if case .success = outcome { release(&transaction) { accepted.contains($0.entry) } }
@@ -247,7 +251,7 @@ extension StoreMachine {
         }
     }
 
-    /// The earliest go first.
+    /// Enforces the quarantine limits by dropping the oldest entries.
     private func trimQuarantine(_ transaction: inout StoreTransaction) {
         guard !transaction.quarantined.isEmpty else { return }
         let released = Set(transaction.released)

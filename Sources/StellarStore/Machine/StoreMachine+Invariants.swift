@@ -1,10 +1,10 @@
-/// What holds for every machine, whatever other nodes sent. Debug builds assert it with each commit.
+/// Invariants that must hold regardless of what other nodes send. Debug builds assert them on every commit.
 ///
-/// It costs no more than the transaction that is committed. What takes a look at everything (no vector claims what is not
-/// held, digests are those of what is held) is checked in simulation and fuzzing.
+/// The cost of these checks is proportional to the transaction. Invariants that need a full scan, such as vectors and
+/// digests matching the contents, are checked by simulation and fuzzing.
 extension StoreMachine {
-    /// Whether a transaction follows the state before its commit: stamps are possible, vectors only advance, and own writes
-    /// follow own writes.
+    /// Whether a transaction is valid for the current state: its stamps are possible, vectors only advance, and local
+    /// writes continue from the previous ones.
     func follows(_ transaction: StoreTransaction) -> Bool {
         let areStampsPossible = transaction.entries.values.allSatisfy { $0?.stamp.isPossible ?? true }
         let vectorsAdvance =
@@ -19,14 +19,14 @@ extension StoreMachine {
         return areStampsPossible && vectorsAdvance && own.previous >= vector[name] && own.upTo == last
     }
 
-    /// Whether the state after a commit has what the transaction claims.
+    /// Whether the state after a commit reflects the transaction.
     func holds(_ transaction: StoreTransaction) -> Bool {
-        // What the vector claims of own writes is held, or a later write of the same key is.
+        // Each local write is stored, or superseded by a later write of the same key.
         let areOwnHeld = transaction.own?.entries.allSatisfy { entry in
             contents[entry.key].map { $0 == entry || $0.supersedes(entry) } ?? false
         }
         let claims = transaction.vector.allSatisfy { vector[$0.key] == $0.value && clock.last >= $0.value }
-        // Late runs wait in order, and none of them is covered.
+        // Buffered runs are in order, and the vector covers none of them.
         let areLateInOrder = transaction.vector.keys.allSatisfy { origin in
             let runs = late[origin] ?? []
             return runs.allSatisfy { $0.upTo > vector[origin] } && areInOrder(runs.map(\.previous))
@@ -34,7 +34,7 @@ extension StoreMachine {
         return areOwnHeld ?? true && claims && areLateInOrder && quarantined.count <= StoreLimits.quarantined
     }
 
-    /// Whether the last messages with own writes follow each other.
+    /// Whether the recent runs of local writes are in order.
     var areRecentRunsInOrder: Bool {
         recent.allSatisfy { $0.previous < $0.upTo }
             && zip(recent, recent.dropFirst()).allSatisfy { $0.upTo <= $1.previous }

@@ -1,16 +1,16 @@
 import StellarSystem
 
-/// Forgets tombstones, once no node can bring back what they deleted.
+/// Purges tombstones once no node can resurrect the entries that they deleted.
 ///
-/// A tombstone is forgotten when it is old enough (``StoreAges``), each member that counts is known to
-/// have it on its disk, and this node has all that the member had written by then. A member's clock has seen the tombstone,
-/// so its later writes have later stamps. So an entry that is earlier than a forgotten tombstone, and not covered by the
-/// vector, can only come from a node that did not count: see `take` in `+Deciding`.
+/// A tombstone is purged when it is old enough (``StoreAges``), every relevant member is known to have it on disk, and
+/// this node has all writes that those members had made by then. Each member's clock has seen the tombstone, so its
+/// later writes have later stamps. An entry that is older than a purged tombstone and not covered by the vector can
+/// therefore only come from a node that was not waited for; see `take` in `+Deciding`.
 extension StoreMachine {
-    /// How long this store has run, over all lives of its daemon.
+    /// Returns the store's total uptime across daemon restarts.
     func ran(now: StoreTime) -> Duration { ages.ran + max(now.monotonic - agesWritten, .zero) }
 
-    /// The members for which tombstones wait.
+    /// Returns the members that must receive a tombstone before it is purged.
     func waitedFor(now: StoreTime) -> [String] {
         let ran = ran(now: now)
         return members.values
@@ -21,7 +21,7 @@ extension StoreMachine {
             .map(\.name).sorted()
     }
 
-    /// Whether a tombstone can be forgotten.
+    /// Whether a tombstone can be purged.
     private func isSeenByAll(_ tombstone: StoreEntry, _ waitedFor: [String]) -> Bool {
         guard ages.old.covers(tombstone) else { return false }
         return waitedFor.allSatisfy { member in

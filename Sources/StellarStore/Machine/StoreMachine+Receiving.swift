@@ -1,8 +1,8 @@
 import StellarSystem
 
-/// Receives user messages of other nodes.
+/// Handles gossip user messages from other nodes.
 extension StoreMachine {
-    /// - Throws: where it is not a message of the store. Nothing changes then.
+    /// - Throws: An error if the bytes are not a store message. The state is then unchanged.
     package mutating func receive(
         _ message: [UInt8],
         now: StoreTime,
@@ -17,7 +17,7 @@ extension StoreMachine {
         }
         switch decoded {
         case .fresh(let run):
-            // Most messages bring nothing new, and cost no transaction.
+            // Most messages contain nothing new and need no transaction.
             let isKnown = vector[run.origin] >= run.upTo && run.entries.allSatisfy { isHeld($0) }
             if !isKnown { effects.append(.store(.fresh(run))) }
         case .learnt(let entries):
@@ -29,7 +29,7 @@ extension StoreMachine {
         }
     }
 
-    /// Whether this entry, or one that supersedes it, is held, or it was deleted.
+    /// Whether this entry is already stored, superseded or deleted.
     private func isHeld(_ entry: StoreEntry) -> Bool {
         if let held = contents[entry.key] { return !entry.supersedes(held) }
         return vector.covers(entry) && entry.stamp <= purged.greatest
@@ -43,7 +43,7 @@ extension StoreMachine {
     ) {
         guard holder != name else { return }
         guard !vector.covers(theirs) else {
-            // A holder's notice of its own writes asks whether they have arrived.
+            // A node's notice about its own writes is a request for an acknowledgement.
             if theirs[holder] > .zero, alive.contains(holder) { scheduleSeen(to: holder, now: now) }
             return
         }
@@ -51,7 +51,7 @@ extension StoreMachine {
             ahead.advance(origin, to: stamp)
         }
         clock.observe(theirs[name])
-        // At a random moment, so that not all nodes call the holder at once.
+        // Add jitter, so that the nodes do not all call the holder at once.
         plan.want(holder, at: now.monotonic + jitter(configuration.gapTimeout, using: &random), isForGap: true)
     }
 
@@ -62,7 +62,7 @@ extension StoreMachine {
     ) {
         guard probe.node != name else { return }
         noteClock(probe.clock, of: probe.node, now: now)
-        // Where more tombstones are forgotten here, this node's own probes show differences.
+        // If this node has purged more tombstones, its own probes will detect any difference.
         let haveSameDeletes =
             purged.greatest > probe.floor || contents.tombstoneDigest(after: probe.floor) == probe.tombstones
         if probe.vector == vector.digest, probe.living == contents.digest, haveSameDeletes {
@@ -81,7 +81,7 @@ extension StoreMachine {
         noteClock(seen.clock, of: seen.node, now: now)
         lives[seen.node] = Life(life: seen.life, number: seen.number)
         guard seen.upTo <= vector[name] else {
-            // This node lost writes: its disk is an old one. None of those stamps may be given again.
+            // This node has lost writes, so its disk is out of date. It must not reuse any of those stamps.
             clock.observe(seen.upTo)
             ahead.advance(name, to: seen.upTo)
             return plan.want(seen.node, at: now.monotonic)
@@ -98,7 +98,7 @@ extension StoreMachine {
         if clock > 0, alive.contains(node) { clocks.report(node, clock, now: now.monotonic) }
     }
 
-    /// Another node is known to have all this on its disk.
+    /// Records that another node has everything in this vector on disk.
     mutating func learn(_ theirs: VersionVector, of node: String, isWhole: Bool = false) {
         let before = known[node, default: VersionVector()][name]
         if isWhole { known[node] = theirs } else { known[node, default: VersionVector()].merge(theirs) }

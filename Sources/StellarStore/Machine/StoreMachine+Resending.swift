@@ -1,40 +1,40 @@
 import StellarSystem
 
-/// Sends own writes to the nodes that gossip missed.
+/// Resends local writes to the nodes that gossip missed.
 ///
-/// Gossip sends a message to a few random nodes, a few times, and forgets it: by chance alone one write in a hundred misses
-/// one of thirty nodes, and with loss more do. The watermarks show the origin which nodes these are. It sends them the
-/// write, to some nodes in each round, until they report that they have it.
+/// Gossip sends a message to a few random nodes a few times and then drops it. Even without packet loss, about one
+/// write in a hundred misses one of thirty nodes. The watermarks tell the origin which nodes those are, and it resends
+/// the write to a few of them per round until they acknowledge it.
 extension StoreMachine {
-    /// Own writes that are on their way.
+    /// Local writes that are waiting for acknowledgements.
     struct Watched: Sendable {
-        /// All up to here.
+        /// The stamp of the last of these writes.
         var upTo: StoreStamp
         /// When the next round is due.
         var at: MonotonicTime
-        /// Rounds that were made.
+        /// The number of completed rounds.
         var rounds = 0
     }
 
-    /// A broadcast message with own writes.
+    /// A broadcast message with local writes.
     struct RecentRun: Sendable {
         var previous: StoreStamp
         var upTo: StoreStamp
         var message: [UInt8]
     }
 
-    /// Nodes of one round. A node that misses more than the recent runs begins an exchange, and this node can serve few at
-    /// once.
+    /// The number of nodes per round. A node that lacks more than the recent runs starts an exchange, and this node can
+    /// serve only a few at once.
     private static let maximumResends = 4
-    /// Rounds for one write. More messages do not help a node that has not reported after these; probes find it.
+    /// The number of rounds per write. After that, more resends are unlikely to help, and probes detect the difference.
     static let maximumRounds = 8
-    /// Messages that are kept to be sent again.
+    /// The number of messages kept for resending.
     private static let maximumRecentRuns = 8
 
-    /// Watches the arrival of own writes.
+    /// Starts waiting for acknowledgements of local writes.
     mutating func watchArrival(now: StoreTime) {
         guard !alive.isEmpty else { return }
-        // Writes that are made before the first round are watched in the round after it.
+        // Writes made before the first round are covered by the following round.
         if let watched, watched.rounds == 0 { return }
         watched = Watched(upTo: ownStamp, at: now.monotonic + configuration.resendAfter)
     }
@@ -63,7 +63,8 @@ extension StoreMachine {
         }
     }
 
-    /// Sends what the node misses, if that is kept, and a notice: the node reports what it has, or begins an exchange.
+    /// Sends the missing runs if they are still buffered, plus a notice that makes the node acknowledge or start an
+    /// exchange.
     private mutating func resend(to node: String) {
         counters.resent += 1
         let reached = known[node]?[name] ?? .zero

@@ -1,8 +1,8 @@
 package import StellarSystem
 
-/// What is due when: probes, exchanges, reports to origins, the purge of tombstones.
+/// Schedules probes, exchanges, acknowledgements and tombstone purges.
 extension StoreMachine {
-    /// When ``advance(now:using:)`` is due. A node that is alone only purges.
+    /// The time at which to call ``advance(now:using:)``. A node without live peers only purges.
     package var deadline: MonotonicTime {
         guard !alive.isEmpty else { return nextPurge }
         var earliest = min(nextPurge, nextProbe)
@@ -12,7 +12,7 @@ extension StoreMachine {
         return earliest
     }
 
-    /// Does what is due.
+    /// Runs the work that is due.
     package mutating func advance(now: StoreTime, using random: inout some RandomNumberGenerator) {
         if now.monotonic >= nextPurge {
             nextPurge = now.monotonic + configuration.purgeInterval
@@ -48,7 +48,7 @@ extension StoreMachine {
     }
 
     private mutating func probe(now: StoreTime, using random: inout some RandomNumberGenerator) {
-        // At a random moment, so that nodes do not probe in step.
+        // Add jitter, so that nodes do not probe in lockstep.
         probeWait = min(probeWait * 2, configuration.probeAtRest)
         nextProbe = now.monotonic + probeWait + jitter(configuration.probeAfterChange, using: &random)
         let target = probeTarget.flatMap { alive.contains($0) ? $0 : nil } ?? partner(using: &random)
@@ -67,8 +67,8 @@ extension StoreMachine {
         effects.append(.send(StoreMessage.probe(probe).encoded(), to: target))
     }
 
-    /// A live node to compare with. Every other time it is one that has shown that it has a store: a member of gossip may be other
-    /// software, or invented.
+    /// Picks a live node to sync with. Every second pick is a node that is known to have a store, because a gossip
+    /// member may be other software or forged.
     private mutating func partner(using random: inout some RandomNumberGenerator) -> String? {
         takesProven.toggle()
         let proven = takesProven ? alive.filter(hasStore) : []
@@ -81,15 +81,15 @@ extension StoreMachine {
 
     package var failedExchangesInARow: Int { plan.failures }
 
-    /// Exchanges in a row that are made for missing writes.
+    /// The maximum number of consecutive exchanges to fetch missing writes.
     private static let maximumGaps = 8
 
-    /// The caller's part of an exchange, after ``StoreEffect/exchange(with:isFull:)``.
+    /// Creates the caller's side of an exchange, after ``StoreEffect/exchange(with:isFull:)``.
     package func exchange(with peer: String, isFull: Bool) -> StoreExchange {
         StoreExchange(self, peer: peer, isFull: isFull)
     }
 
-    /// The called node's part of an exchange.
+    /// Creates the called node's side of an exchange.
     package func exchange() -> StoreExchange {
         StoreExchange(self, peer: nil, isFull: false)
     }
@@ -107,15 +107,15 @@ extension StoreMachine {
         guard !failed, let outcome = exchange.outcome else {
             counters.failedExchanges += 1
             guard exchange.isCaller else { return }
-            // Another one may be reachable.
+            // Retry with any node, since another one may be reachable.
             let wait = configuration.exchangeInterval * (1 << min(plan.failures, 10))
             plan.want(nil, at: now.monotonic + min(wait, configuration.longestRetry), isFull: exchange.wantedFull)
             return
         }
-        // A node that lost its disk and has written since does not miss its earlier writes by their stamps. The contents differ
-        // then, and all of them are compared next.
+        // If a node lost its disk and has written since, its stamps do not reveal the missing earlier writes. The
+        // digests differ in that case, and a full exchange follows.
         if outcome.areEqual || outcome.isFull { isSynced = true }
-        // The peer may have lost a part of its disk: an earlier life of it had more.
+        // The peer may have lost data, if it had more before it restarted.
         let isWhole = !outcome.theirs.covers(exchange.knownBefore[outcome.peer] ?? VersionVector())
         learn(outcome.both, of: outcome.peer, isWhole: isWhole)
         if outcome.isFull { counters.fullExchanges += 1 }
@@ -129,7 +129,7 @@ extension StoreMachine {
             if exchange.isCaller { plan.want(outcome.peer, at: at, isFull: true) }
         }
         plan.gaps = isBehind ? plan.gaps + 1 : 0
-        // No reachable node has the missing writes. Should one appear, probes find it.
+        // No reachable node has the missing writes. If one appears, probes will find it.
         if plan.gaps >= Self.maximumGaps { ahead = VersionVector() }
         if isBehind { plan.want(nil, at: now.monotonic + configuration.gapTimeout, isForGap: true) }
         if exchange.isCaller { nextProbe = min(nextProbe, now.monotonic + configuration.probeAfterChange) }

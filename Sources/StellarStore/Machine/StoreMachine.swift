@@ -1,68 +1,68 @@
 import StellarSystem
 
-/// One node's copy of the replicated store: what it holds, what it sends to others, and where it fetches what it misses.
+/// The replication logic of one node's store, as a state machine without I/O.
 ///
 /// ## Design
 ///
-/// Every node takes writes, and all come to hold the same: of two entries under one key the later one wins
-/// (``StoreEntry/supersedes(_:)``), so the order, the number and the path of their arrivals do not matter. There are three
-/// paths:
+/// Every node accepts writes, and all nodes converge to the same contents. The later of two entries for a key wins
+/// (``StoreEntry/supersedes(_:)``), so it does not matter in which order, how often or by which path they arrive. There
+/// are three paths:
 ///
-/// 1. **Gossip.** Writes go out at once in user messages, and every node to which a message brings news passes it on. This
-///    is fast and may miss nodes. Each node reports to an origin what it has, and the origin sends the rest again.
-/// 2. **The exchange.** Two nodes compare their vectors and send each other what is missing (``StoreExchange``). It fills
-///    the gaps of gossip, and a node catches up by it.
-/// 3. **The probe.** Now and then a node sends another one short sums of all it has. If they differ, an exchange follows; if
-///    the two nodes still differ after it, one of everything. So two connected nodes never stay different, whatever the
-///    reason.
+/// 1. **Gossip.** Writes are broadcast immediately, and each node forwards messages that contain something new. This
+///    is fast but can miss nodes, so each node acknowledges writes to their origin, which resends the rest.
+/// 2. **Exchanges.** Two nodes compare version vectors and send each other the missing entries (``StoreExchange``).
+///    This fills the gaps that gossip leaves, and lets a node catch up.
+/// 3. **Probes.** Each node periodically sends its digests to another node. If they differ, an exchange follows, and
+///    if they still differ, a full exchange. Two connected nodes therefore never stay out of sync.
 ///
-/// The machine holds exactly what is on the disk. ``begin(_:now:)`` decides what a transaction writes, the driver writes it,
-/// ``commit(_:now:)`` applies it; there is one transaction at a time. So nothing is acknowledged, passed on or claimed in a
-/// vector that a power failure could undo.
+/// The machine's contents always match the disk. ``begin(_:now:)`` builds a transaction, the driver writes it, and
+/// ``commit(_:now:)`` applies it, one transaction at a time. Nothing is acknowledged, forwarded or recorded in a vector
+/// until it can survive a power failure.
 ///
-/// Its parts are in extensions: `+Deciding` (what is applied), `+Committing` (what follows), `+Receiving` (messages),
-/// `+Timing` (probes, exchanges, when), `+Resending` (what gossip missed), `+Purging` (tombstones), `+Clocks` (wall clocks that
-/// are wrong), `+Invariants`.
+/// The implementation is split into extensions: `+Deciding` (building transactions), `+Committing` (applying them),
+/// `+Receiving` (messages), `+Timing` (probes and exchanges), `+Resending` (writes that gossip missed), `+Purging`
+/// (tombstones), `+Clocks` (wrong wall clocks) and `+Invariants`.
 package struct StoreMachine: Sendable {
     package let name: String
     package let configuration: StoreConfiguration
 
-    // What is on the disk.
+    // Persistent state.
     var contents = StoreContents()
-    /// What this node has of each node's writes.
+    /// The stamp up to which this node has each origin's writes.
     package internal(set) var vector: VersionVector
-    /// By origin, the greatest of its tombstones that this node has forgotten.
+    /// The stamp of the newest purged tombstone of each origin.
     package internal(set) var purged: VersionVector
     var members: [String: StoreMember]
     package internal(set) var ages: StoreAges
-    /// Quarantined entries, the earliest first.
+    /// The quarantined entries, oldest first.
     package internal(set) var quarantined: [StoreQuarantined]
 
-    // What is not.
+    // In-memory state.
     var clock = StoreClock()
     var clocks = NodeClocks()
-    /// Stamps were far ahead of all clocks at the last check.
+    /// Whether stamps were far ahead of all clocks at the last check.
     var wasAhead = false
-    /// When ``ages`` was right.
+    /// The time at which ``ages`` was last updated.
     var agesWritten: MonotonicTime
-    /// Live nodes except this one, in the order of their names.
+    /// The other live nodes, sorted by name.
     var alive: [String] = []
-    /// What each other node is known to have on its disk.
+    /// The version vector that each other node is known to have on disk.
     var known: [String: VersionVector] = [:]
     /// The last `seen` message of each node.
     var lives: [String: Life] = [:]
-    /// By origin, runs whose entries are held and that do not follow the vector yet, in the order of ``StoreRun/previous``.
+    /// Each origin's out-of-order runs, sorted by ``StoreRun/previous``. Their entries are stored, but the vector does
+    /// not cover them yet.
     var late: [String: [LateRun]] = [:]
-    /// Up to where each node's writes are known to exist.
+    /// The stamp up to which each origin's writes are known to exist.
     var ahead = VersionVector()
-    /// What exchanges brought lately.
+    /// Entries that recent exchanges delivered.
     var learnt: [StoreEntry] = []
     var learntFrom: [String: StoreStamp] = [:]
     var plan: ExchangePlan
     var nextProbe: MonotonicTime
     /// The time between two probes; it grows while nothing changes.
     var probeWait: Duration
-    /// Whether the next partner is one that has shown that it has a store.
+    /// Whether the next partner must be a node that is known to have a store.
     var takesProven = false
     /// The node to probe next; nil: any.
     var probeTarget: String?
@@ -70,12 +70,12 @@ package struct StoreMachine: Sendable {
     /// When the next `seen` message to each origin is due, and when the last one was sent.
     var seenDue: [String: MonotonicTime] = [:]
     var seenSent: [String: MonotonicTime] = [:]
-    /// Own writes whose arrival is watched, and the last messages with own writes.
+    /// The local writes that are waiting for acknowledgements, and the messages kept for resending.
     var watched: Watched?
     var recent: [RecentRun] = []
     let life: UInt64
     var seenNumber: UInt64 = 0
-    /// Whether this node has compared all it holds with another one since the start.
+    /// Whether this node has synced with another node since it started.
     package internal(set) var isSynced = false
     package internal(set) var counters = StoreCounters()
     var effects: [StoreEffect] = []
@@ -91,8 +91,8 @@ package struct StoreMachine: Sendable {
     }
 
     /// - Parameters:
-    ///   - name: this node's, the origin of what it writes.
-    ///   - image: what is on the disk.
+    ///   - name: This node's name, which is the origin of its writes.
+    ///   - image: The state loaded from disk.
     package init(
         name: String,
         image: StoreImage = StoreImage(),
@@ -120,7 +120,7 @@ package struct StoreMachine: Sendable {
         }
         for (_, stamp) in image.vector.all + image.purged.all { clock.observe(stamp) }
         clock.observe(image.latest)
-        // A member that was alive when this node ended counts as lost from now on, until it joins.
+        // A member that was alive when this node stopped counts as lost until it joins again.
         for member in image.members where member.name != name {
             // The run time restarts from zero if its record was damaged.
             let lost = min(member.lostSince ?? ages.ran, ages.ran)
@@ -130,47 +130,47 @@ package struct StoreMachine: Sendable {
         if !changed.isEmpty { effects.append(.store(.members(changed.sorted { $0.name < $1.name }))) }
     }
 
-    // MARK: What is here
+    // MARK: Reads
 
-    /// The living entry under a key.
+    /// Returns a key's entry, or nil if the key is missing or deleted.
     package func value(_ key: StoreKey) -> StoreEntry? {
         contents[key].flatMap { $0.isTombstone ? nil : $0 }
     }
 
-    /// What is under a key, a tombstone too.
+    /// Returns a key's entry, which may be a tombstone.
     package func entry(_ key: StoreKey) -> StoreEntry? { contents[key] }
 
-    /// The living ones, in the order of their keys.
+    /// Returns a bucket's live entries, sorted by key.
     package func entries(_ bucket: String, prefix: String = "") -> [StoreEntry] {
         contents.entries(bucket, prefix: prefix)
     }
 
-    /// Those that have something in them, in order.
+    /// The sorted names of the buckets that have live entries.
     package var buckets: [String] { contents.bucketNames }
 
-    /// Everything, tombstones too, in the order of keys.
+    /// All entries including tombstones, sorted by key.
     package var everything: [StoreEntry] { contents.all }
 
-    /// Keys, those of tombstones with them.
+    /// The number of keys, including tombstones.
     package var count: Int { contents.count }
     package var tombstoneCount: Int { contents.tombstoneCount }
 
-    /// A sum of all living entries: the same on two nodes that hold the same.
+    /// The digest of all live entries. It is equal on nodes with the same contents.
     package var digest: UInt64 { contents.digest }
 
-    /// The same of its tombstones after `floor`.
+    /// Returns the digest of the tombstones after `floor`.
     package func tombstoneDigest(after floor: StoreStamp) -> UInt64 { contents.tombstoneDigest(after: floor) }
 
-    /// This node's last write.
+    /// The stamp of this node's last write.
     package var ownStamp: StoreStamp { vector[name] }
 
-    /// By node, up to which of this node's writes it is known to have everything on its disk.
+    /// For each node, the stamp up to which it is known to have this node's writes on disk.
     package var watermarks: [String: StoreStamp] { known.mapValues { $0[name] } }
 
-    /// Whether there is something that this node knows of and does not have.
+    /// Whether this node knows of writes that it does not have yet.
     package var isBehind: Bool { !vector.covers(ahead) }
 
-    /// Takes the effects, in order.
+    /// Removes and returns the pending effects, in order.
     package mutating func takeEffects() -> [StoreEffect] {
         defer { effects.removeAll(keepingCapacity: true) }
         return effects
@@ -178,7 +178,7 @@ package struct StoreMachine: Sendable {
 
     // MARK: Members
 
-    /// A node is alive: it joined or came back. May be reported more than once.
+    /// Records that a node joined or came back. It may be called more than once.
     package mutating func joined(_ node: String, now: StoreTime, using random: inout some RandomNumberGenerator) {
         guard node != name else { return }
         let index = alive.firstIndex { $0 >= node } ?? alive.endIndex
@@ -193,18 +193,19 @@ package struct StoreMachine: Sendable {
             Int64.random(in: 0...max(configuration.probeAfterChange.wholeNanoseconds, 0), using: &random)
         )
         if isSynced {
-            // The node that has less begins an exchange. Of many that join at once one is probed; gossip informs the others.
+            // Whichever node is behind starts an exchange. If many join at once, only one is probed, and gossip informs
+            // the others.
             probeTarget = node
             nextProbe = min(nextProbe, now.monotonic + soon)
         } else {
             plan.want(node, at: now.monotonic)
             nextProbe = min(nextProbe, now.monotonic + configuration.probeAtRest)
         }
-        // It may have lost this node's last report.
+        // The node may have missed this node's last acknowledgement.
         seenDue[node] = now.monotonic + soon
     }
 
-    /// A node is dead or left.
+    /// Records that a node is down or has left.
     package mutating func lost(_ node: String, now: StoreTime) {
         guard let index = alive.firstIndex(of: node) else { return }
         alive.remove(at: index)
@@ -218,7 +219,7 @@ package struct StoreMachine: Sendable {
 
     package var absentMembers: [String] { members.values.filter { $0.lostSince != nil }.map(\.name).sorted() }
 
-    /// A node does not come back: nothing waits for it any more. Its writes stay.
+    /// Stops waiting for a node that is gone for good. Its writes are kept.
     package mutating func forget(_ node: String) {
         known[node] = nil
         lives[node] = nil
@@ -226,19 +227,19 @@ package struct StoreMachine: Sendable {
     }
 }
 
-/// What the machine wants done. The driver runs effects in order, and decides nothing.
+/// An action that the machine asks its driver to perform. The driver runs effects in order and makes no decisions.
 package enum StoreEffect: Sendable, Hashable {
-    /// Goes into the next transaction.
+    /// Add this input to the next transaction.
     case store(StoreInput)
-    /// These entries changed, written by any node. A key without an entry comes as a tombstone.
+    /// These entries were changed by a local or remote write. A removed key is reported as a tombstone.
     case changed([StoreEntry])
-    /// A user message to all nodes; it replaces an earlier one about the same subject.
+    /// Gossip a message to all nodes, replacing any queued message with the same subject.
     case broadcast([UInt8], about: String)
-    /// A user message to one node.
+    /// Send a message to one node.
     case send([UInt8], to: String)
-    /// Begin a ``StoreExchange`` with this node; the next such effect comes when it has ended.
+    /// Start a ``StoreExchange`` with this node. No other exchange is requested until it has ended.
     case exchange(with: String, isFull: Bool)
-    /// A node is known to have more of this node's writes.
+    /// A node has acknowledged more of this node's writes.
     case seen(by: String, upTo: StoreStamp)
     /// These entries were quarantined.
     case quarantined([StoreQuarantined])

@@ -1,56 +1,56 @@
 import StellarSystem
 
-/// A change to the store; ``StoreMachine/begin(_:now:)`` makes a transaction of one or more.
+/// A change to the store. ``StoreMachine/begin(_:now:)`` combines one or more into a transaction.
 package enum StoreInput: Sendable, Hashable {
-    /// A client of this node writes these, all or nothing.
+    /// An atomic write from a local client.
     case write([StoreChange])
-    /// Another node sent these directly.
+    /// Entries that another node sent directly.
     case take([StoreEntry])
-    /// A person accepts these quarantined entries: this node writes them again, with stamps after all that is held.
+    /// Quarantined entries that an operator accepted. This node writes them again with new stamps.
     case accept([StoreEntry])
-    /// A person drops these quarantined entries.
+    /// Quarantined entries that an operator dropped.
     case drop([StoreEntry])
 
-    // The rest comes in ``StoreEffect/store(_:)`` and from a ``StoreExchange``.
+    // The remaining cases come from ``StoreEffect/store(_:)`` or a ``StoreExchange``.
 
-    /// Gossip brought them.
+    /// Entries from gossip.
     case fresh(StoreRun)
-    /// An exchange brought them, from a node that has not seen tombstones up to this stamp that are forgotten here.
+    /// Entries from an exchange. `missedByPeer` is the newest locally purged tombstone that the peer has not seen.
     case exchanged([StoreEntry], missedByPeer: StoreStamp?)
-    /// An exchange has brought all entries.
+    /// An exchange has delivered all of its entries.
     case caughtUp(StoreCatchUp)
-    /// These tombstones are to be forgotten.
+    /// Tombstones to purge.
     case purge([StoreEntry])
     case members([StoreMember])
     case forget(String)
-    /// Time has passed.
+    /// Updates the stored ages.
     case age
-    /// Stamps are far ahead of all clocks.
+    /// Starts a new epoch, because stamps are far ahead of all clocks.
     case beginEpoch
 }
 
-/// What a node that has all entries of another one applies besides them.
+/// The metadata to apply after an exchange has delivered all of a peer's entries.
 package struct StoreCatchUp: Sendable, Hashable {
     /// The other node.
     var node: String
     var vector: VersionVector
     /// The other node's members.
     var members: [String]
-    /// Where the other node forgot tombstones that this one has not seen.
+    /// Set if the other node has purged tombstones that this node has not seen.
     var snapshot: Snapshot?
 
     struct Snapshot: Sendable, Hashable {
         var purged: VersionVector
         /// The greatest of those tombstones.
         var missed: StoreStamp
-        /// What the other node holds.
+        /// The keys that the other node has.
         var keys: Set<StoreKey>
     }
 }
 
-/// What is written to the disk at once. ``StoreMachine/commit(_:now:)`` applies it to the machine when it is on the disk.
+/// Changes that are written to disk atomically. ``StoreMachine/commit(_:now:)`` then applies them to the machine.
 package struct StoreTransaction: Sendable {
-    /// In the order of their keys; each replaces what is under its key.
+    /// The entries to insert or replace, sorted by key.
     package var upserts: [StoreEntry] {
         entries.values.compactMap { $0 }.sorted { $0.key < $1.key }
     }
@@ -58,42 +58,42 @@ package struct StoreTransaction: Sendable {
     /// Keys to be removed, with their tombstones.
     package var removals: [StoreKey] { entries.filter { $0.value == nil }.keys.sorted() }
 
-    /// By origin, those that changed.
+    /// The changed vector components, keyed by origin.
     package internal(set) var vector: [String: StoreStamp] = [:]
     package internal(set) var purged: [String: StoreStamp] = [:]
-    /// Those that changed; nil is forgotten.
+    /// The changed members. A nil value removes the member.
     package internal(set) var members: [String: StoreMember?] = [:]
-    /// New ones.
+    /// Newly quarantined entries.
     package internal(set) var quarantined: [StoreQuarantined] = []
-    /// These are not quarantined any more.
+    /// Entries that leave the quarantine.
     package internal(set) var released: [StoreQuarantined] = []
     package internal(set) var ages: StoreAges?
-    /// When ``ages`` was right.
+    /// The time at which ``ages`` was computed.
     var agesTaken: MonotonicTime?
-    /// One for each ``StoreInput/write(_:)`` and ``StoreInput/accept(_:)``, in their order: what is written once this is on
-    /// the disk.
+    /// The result of each ``StoreInput/write(_:)`` and ``StoreInput/accept(_:)``, in order. Results are valid once the
+    /// transaction is on disk.
     package internal(set) var written: [Result<[StoreEntry], StoreError>] = []
 
-    /// Whether there is nothing to write to the disk. Such a transaction is committed, too.
+    /// Whether there is nothing to write to disk. An empty transaction must still be committed.
     package var isEmpty: Bool {
         entries.isEmpty && vector.isEmpty && purged.isEmpty && members.isEmpty && quarantined.isEmpty
             && released.isEmpty && ages == nil
     }
 
-    /// Keys that change; nil is removed.
+    /// The changed keys. A nil value removes the key.
     var entries: [StoreKey: StoreEntry?] = [:]
-    /// What was removed, as tombstones, for readers of changes.
+    /// Tombstones for the removed keys, for change feeds.
     var removed: [StoreEntry] = []
-    /// All that this node writes in it.
+    /// The transaction's local writes.
     var own: StoreRun?
-    /// Runs that had something new, to be passed on.
+    /// Runs that contained something new and must be forwarded.
     var passedOn: [StoreRun] = []
-    /// Runs that came before the runs that they follow.
+    /// Runs that arrived out of order.
     var late: [StoreRun] = []
-    /// By origin, up to which stamp writes exist that are not held.
+    /// For each origin, the stamp up to which writes are known to exist but are missing here.
     var ahead: [String: StoreStamp] = [:]
     var learnt: [StoreEntry] = []
-    /// The greatest stamp that it applies: a write that comes later in it has to be later.
+    /// The greatest stamp applied so far. Later local writes in the transaction must exceed it.
     var greatest = StoreStamp.zero
     var counters = StoreCounters()
 }

@@ -1,20 +1,20 @@
-/// When and under which key an entry was written.
+/// The stamp and key of a write.
 struct StoreWrite: Sendable {
     var stamp: StoreStamp
     var origin: String
     var key: StoreKey
 }
 
-/// Writes in the order of stamps. Superseded ones stay until they are the greater part.
+/// An index of writes, sorted by stamp. Superseded writes are removed once they are the majority.
 ///
-/// In pieces, so that a change after a copy was taken (``SnapshotDictionary``) copies one of them and not all.
+/// It is stored in chunks, so that a change after a snapshot (``SnapshotDictionary``) copies only one chunk.
 struct StoreWrites: Sendable {
-    /// A piece of twice that is halved.
+    /// The chunk size. A chunk is split when it reaches twice this size.
     static let piece = 128
-    /// Superseded writes up to which nothing is cleaned up.
+    /// The number of superseded writes below which cleanup is skipped.
     private static let few = 32
 
-    /// None is empty.
+    /// The chunks, none of which is empty.
     private var pieces: [[StoreWrite]] = []
     private var count = 0
     private var stale = 0
@@ -26,7 +26,7 @@ struct StoreWrites: Sendable {
 
     mutating func add(_ entry: StoreEntry) {
         let position = position(after: entry.stamp)
-        // An entry that comes back after it was removed may still be here.
+        // An entry that was removed and added again may still be indexed.
         guard !has(entry, before: position) else {
             stale -= 1
             return
@@ -34,7 +34,7 @@ struct StoreWrites: Sendable {
         insert(StoreWrite(stamp: entry.stamp, origin: entry.origin, key: entry.key), at: position)
     }
 
-    /// Notes that one of the writes is not held any more.
+    /// Records that one of the writes is no longer current.
     mutating func forget(unless isCurrent: (StoreWrite) -> Bool) {
         stale += 1
         guard stale > Self.few, stale * 2 > count else { return }
@@ -58,15 +58,16 @@ struct StoreWrites: Sendable {
         return Array(pieces[..<end.piece].joined()) + pieces[end.piece][..<end.index]
     }
 
-    /// The first whose stamp is above `stamp`; after the last piece where there is none.
+    /// Returns the position of the first write after `stamp`, or the end position if there is none.
     private func position(after stamp: StoreStamp) -> Position {
-        // Nearly always the last.
+        // Fast path: the position is nearly always the end.
         guard let last = pieces.last?.last, last.stamp > stamp else { return Position(piece: pieces.count, index: 0) }
         let piece = Self.first(pieces.count) { (pieces[$0].last?.stamp ?? .zero) > stamp }
         return Position(piece: piece, index: Self.first(pieces[piece].count) { pieces[piece][$0].stamp > stamp })
     }
 
-    /// The first number below `count` of which it is true, as of all after it; `count` where there is none.
+    /// Binary search: returns the first index below `count` for which the monotonic predicate is true, or `count` if
+    /// there is none.
     private static func first(_ count: Int, _ isTrue: (Int) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {
@@ -103,7 +104,7 @@ struct StoreWrites: Sendable {
         }
         pieces[position.piece].insert(write, at: position.index)
         guard pieces[position.piece].count >= Self.piece * 2 else { return }
-        // Nearly all writes come after all others: then pieces are filled up.
+        // Nearly all writes are appended, so split the last chunk unevenly to keep chunks full.
         let isLast = position.piece == pieces.count - 1
         let half = isLast ? Self.piece * 2 - 1 : Self.piece
         let rest = Array(pieces[position.piece][half...])

@@ -1,7 +1,7 @@
-/// Up to which stamp a node has the writes of each origin.
+/// For each origin, the stamp up to which a node has all of that origin's writes.
 ///
-/// `vector[o] = s` means: each write of `o` up to `s` is held, or an entry that supersedes it under the same key, or it was
-/// deleted and its tombstone is forgotten.
+/// `vector[o] = s` means that every write of `o` up to `s` is stored, is superseded by a stored entry with the same
+/// key, or was deleted and its tombstone purged.
 package struct VersionVector: Sendable, Hashable {
     private var stamps: [String: StoreStamp] = [:]
 
@@ -19,14 +19,14 @@ package struct VersionVector: Sendable, Hashable {
     package var count: Int { stamps.count }
     package var isEmpty: Bool { stamps.isEmpty }
 
-    /// In the order of the names.
+    /// All components, sorted by origin.
     package var all: [(origin: String, stamp: StoreStamp)] {
         stamps.map { (origin: $0.key, stamp: $0.value) }.sorted { $0.origin < $1.origin }
     }
 
     package func covers(_ entry: StoreEntry) -> Bool { self[entry.origin] >= entry.stamp }
 
-    /// Whether nothing that `other` covers is not covered here.
+    /// Whether this vector covers everything that `other` covers.
     package func covers(_ other: VersionVector) -> Bool {
         other.stamps.allSatisfy { self[$0.key] >= $0.value }
     }
@@ -41,12 +41,12 @@ package struct VersionVector: Sendable, Hashable {
 
     package var greatest: StoreStamp { stamps.values.max() ?? .zero }
 
-    /// The greatest of those stamps that `other` has not got to.
+    /// Returns the greatest component in which `other` is behind, or nil if there is none.
     func greatest(missedBy other: VersionVector) -> StoreStamp? {
         stamps.filter { other[$0.key] < $0.value }.values.max()
     }
 
-    /// The same for equal vectors, whatever their order.
+    /// An order-independent digest of the vector.
     var digest: UInt64 {
         stamps.reduce(0) { sum, pair in
             var hash = StoreHash()

@@ -6,10 +6,10 @@ extension Schema {
 }
 
 extension Database {
-    /// Opens a file that has the replicated store beside this node's own tables, and creates it where it is missing.
+    /// Opens or creates a database with the replicated store's tables and this node's local tables.
     ///
-    /// - Parameter executor: as for `open(path:schema:executor:)`.
-    /// - Throws: `StorageError`, as that.
+    /// - Parameter executor: See `open(path:schema:executor:)`.
+    /// - Throws: `StorageError`; see `open(path:schema:executor:)`.
     package static func open(path: String, executor: (any SerialExecutor)? = nil) async throws -> Database {
         try await open(path: path, schema: .store, executor: executor)
     }

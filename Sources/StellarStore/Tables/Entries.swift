@@ -2,9 +2,9 @@ package import StellarStorage
 
 /// The replicated store's tables, inside a transaction.
 ///
-/// `entries` has one row per key: the write that counts, whose value is NULL where it was a delete. Which one counts is
-/// decided elsewhere; a row replaces the one before. `origins` has how far this node has each origin's writes,
-/// `members` the nodes of the cluster, `quarantine` the quarantined writes.
+/// `entries` has one row per key, with the winning write; a delete has a NULL value. Conflicts are resolved by the
+/// caller, and a new row always replaces the old one. `origins` has the version vectors, `members` the cluster's nodes,
+/// and `quarantine` the quarantined writes.
 ///
 /// Values are encrypted in the file, and bound to their bucket and key. Callers see only plain text.
 ///
@@ -16,31 +16,31 @@ package struct Entries {
     package struct Row: Sendable, Hashable {
         /// The bucket.
         package var bucket: String
-        /// The key in it.
+        /// The key within the bucket.
         package var key: String
-        /// nil: deleted.
+        /// The value, or nil for a tombstone.
         package var value: [UInt8]?
-        /// The origin's clock; at most `Int64.max`, SQLite's largest number.
+        /// The origin's stamp. At most `Int64.max`, SQLite's largest integer.
         package var stamp: UInt64
         /// The node that wrote it.
         package var origin: String
 
-        /// A row.
+        /// Creates a row.
         package init(bucket: String, key: String, value: [UInt8]?, stamp: UInt64, origin: String) {
             (self.bucket, self.key, self.value, self.stamp, self.origin) = (bucket, key, value, stamp, origin)
         }
     }
 
-    /// How far this node has the writes of one node.
+    /// This node's replication progress for one origin.
     package struct Origin: Sendable, Hashable {
         /// The node's name.
         package var name: String
-        /// Of all its writes up to this stamp this node has each, or what supersedes it.
+        /// The stamp up to which this node has all of the origin's writes, or entries that supersede them.
         package var seen: UInt64?
-        /// Its deletes up to this stamp may be forgotten.
+        /// The stamp up to which the origin's tombstones may have been purged.
         package var purged: UInt64?
 
-        /// An origin.
+        /// Creates an origin.
         package init(name: String, seen: UInt64?, purged: UInt64?) {
             (self.name, self.seen, self.purged) = (name, seen, purged)
         }
@@ -50,10 +50,10 @@ package struct Entries {
     package struct Member: Sendable, Hashable {
         /// The node's name.
         package var name: String
-        /// Milliseconds of the time that the store has run; nil: it was alive when this was written.
+        /// The store uptime in milliseconds at which the node was lost; nil if it was alive when this was written.
         package var lostSince: UInt64?
 
-        /// A member.
+        /// Creates a member.
         package init(name: String, lostSince: UInt64?) {
             (self.name, self.lostSince) = (name, lostSince)
         }
@@ -63,10 +63,10 @@ package struct Entries {
     package struct Quarantined: Sendable, Hashable {
         /// The write.
         package var row: Row
-        /// Why.
+        /// The reason for the quarantine.
         package var reason: String
 
-        /// A quarantined write.
+        /// Creates a quarantined write.
         package init(row: Row, reason: String) {
             (self.row, self.reason) = (row, reason)
         }
@@ -91,12 +91,12 @@ package struct Entries {
 
     private let connection: Connection
 
-    /// The tables as the transaction of `connection` sees them.
+    /// Accesses the tables in the transaction of `connection`.
     package init(_ connection: Connection) {
         self.connection = connection
     }
 
-    /// Writes a row, which replaces the one before.
+    /// Inserts or replaces a row.
     package func put(_ row: Row) throws {
         // The checksum covers the encrypted value. One of the plain text would let a reader of the file test guesses.
         let row = try encrypted(row)
@@ -109,12 +109,12 @@ package struct Entries {
         )
     }
 
-    /// Removes the row of a key; none is fine.
+    /// Removes a key's row if it exists.
     package func remove(bucket: String, key: String) throws {
         try connection.execute("DELETE FROM entries WHERE bucket = ?1 AND key = ?2", .text(bucket), .text(key))
     }
 
-    /// Every row, with those of deletes.
+    /// Returns all rows, including tombstones.
     package func all() throws -> [Row] {
         var rows: [Row] = []
         try each { row, _ in rows.append(row) }
@@ -148,7 +148,7 @@ package struct Entries {
         for write in writes { try put(write) }
     }
 
-    /// Notes how far this node has an origin's writes; a column whose value is nil stays as it is.
+    /// Saves the replication progress for an origin. Fields that are nil are left unchanged.
     package func set(_ origin: Origin) throws {
         try connection.execute(
             """
@@ -161,7 +161,7 @@ package struct Entries {
         )
     }
 
-    /// How far this node has each origin's writes.
+    /// Returns the replication progress for all origins.
     package func origins() throws -> [Origin] {
         try connection.rows("SELECT name, seen, purged FROM origins").compactMap { row in
             guard row.count == 3, case .text(let name) = row[0] else { return nil }
@@ -169,7 +169,7 @@ package struct Entries {
         }
     }
 
-    /// Notes a member of the cluster.
+    /// Adds or updates a member.
     package func set(_ member: Member) throws {
         try connection.execute(
             "INSERT INTO members VALUES (?1, ?2) ON CONFLICT (name) DO UPDATE SET lost_since = excluded.lost_since",
@@ -178,7 +178,7 @@ package struct Entries {
         )
     }
 
-    /// Forgets a member; none is fine.
+    /// Removes a member if it exists.
     package func removeMember(_ name: String) throws {
         try connection.execute("DELETE FROM members WHERE name = ?1", .text(name))
     }
@@ -191,7 +191,7 @@ package struct Entries {
         }
     }
 
-    /// Quarantines a write; one that is there already is fine.
+    /// Quarantines a write, unless it is already quarantined.
     package func put(_ quarantined: Quarantined) throws {
         try connection.execute(
             "INSERT INTO quarantine VALUES (?1, ?2, ?3, ?4, ?5, ?6) ON CONFLICT DO NOTHING",
@@ -199,7 +199,7 @@ package struct Entries {
         )
     }
 
-    /// Removes a write from quarantine; none is fine.
+    /// Removes a write from quarantine if it is there.
     package func removeQuarantined(_ row: Row) throws {
         try connection.execute(
             "DELETE FROM quarantine WHERE bucket = ?1 AND key = ?2 AND stamp = ?3 AND origin = ?4",
@@ -242,7 +242,7 @@ package struct Entries {
         ]
     }
 
-    /// The first five columns.
+    /// Decodes a row from the first five columns.
     private static func row(_ columns: [StorageValue]) -> Row? {
         guard columns.count >= 5, case .text(let bucket) = columns[0], case .text(let key) = columns[1],
             let stamp = columns[3].stamp, case .text(let origin) = columns[4]
@@ -254,7 +254,7 @@ package struct Entries {
 }
 
 extension Entries.Row {
-    /// A sum of all its fields.
+    /// A checksum of all fields.
     fileprivate var sum: Int64 { Int64(bitPattern: StoreEntry(self).digest) }
 
     /// The associated data of its encrypted value, which keeps the value from being moved to another row.

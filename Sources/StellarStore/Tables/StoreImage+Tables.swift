@@ -1,9 +1,9 @@
 import StellarStorage
 
-// The machine's state as rows of SQLite.
+// Converts the machine's state to and from SQLite rows.
 
 extension StoreImage {
-    /// All that is on the disk, and what of it cannot be decoded.
+    /// Reads the complete stored state, with a description of each part that cannot be decoded.
     static func read(_ connection: Connection) throws -> (image: StoreImage, undecodable: [String]) {
         let tables = Entries(connection)
         var undecodable: [String] = []
@@ -20,8 +20,9 @@ extension StoreImage {
         }
         let latest = max(vector.greatest, purged.greatest)
         for entry in damaged {
-            undecodable.append("\(entry.key.key) in \(entry.key.bucket) was damaged on the disk")
-            // It counts until another node has sent the right one. Its stamp may be what is damaged.
+            undecodable.append("\(entry.key.key) in \(entry.key.bucket) is damaged on disk")
+            // Keep the entry until another node sends an intact copy. Give it the lowest stamp, because its own may be
+            // damaged.
             let first = StoreStamp(rawValue: 1)
             entries.append(StoreEntry(entry.key, entry.value, stamp: first, origin: entry.origin))
             vector[entry.origin] = .zero
@@ -33,7 +34,7 @@ extension StoreImage {
         for item in try tables.quarantined() {
             guard let reason = StoreQuarantineReason(rawValue: item.reason) else {
                 undecodable.append(
-                    "\(item.row.key) in \(item.row.bucket): unknown reason of quarantine \"\(item.reason)\""
+                    "\(item.row.key) in \(item.row.bucket): unknown quarantine reason \"\(item.reason)\""
                 )
                 continue
             }
@@ -44,7 +45,7 @@ extension StoreImage {
             do {
                 ages = try StoreAges(bytes)
             } catch {
-                undecodable.append("the ages of deletes: \(error)")
+                undecodable.append("tombstone ages: \(error)")
             }
         }
         let image = StoreImage(
@@ -61,7 +62,7 @@ extension StoreImage {
 }
 
 extension StoreTransaction {
-    /// Writes all of it, in a transaction of SQLite.
+    /// Writes all changes within a SQLite transaction.
     func put(_ connection: Connection) throws {
         let tables = Entries(connection)
         for entry in upserts { try tables.put(Entries.Row(entry)) }
@@ -89,7 +90,7 @@ extension StoreTransaction {
 }
 
 extension StoreAges {
-    /// The key in a bucket of this node alone.
+    /// The key of the ages in a local bucket.
     fileprivate static let key = "ages"
 }
 

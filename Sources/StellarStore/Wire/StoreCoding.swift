@@ -1,8 +1,8 @@
 import StellarSystem
 
-// How the store encodes numbers, texts and entries in its messages: numbers in sevens of bits, lowest first
-// (LEB128, as protobuf's varints), stamps in eight bytes, highest first, texts and bytes behind their length. An entry leaves
-// out its bucket and its origin where they are those of the entry before.
+// The wire encoding of store messages. Numbers are LEB128 varints, as in protobuf. Stamps are 8 bytes, big-endian.
+// Strings and byte arrays are length-prefixed. An entry omits its bucket and origin if they equal those of the previous
+// entry.
 
 struct StoreWriter {
     private(set) var bytes: [UInt8] = []
@@ -38,7 +38,7 @@ struct StoreWriter {
         bytes += value.utf8
     }
 
-    /// - Parameter origin: of the entries, if it is known already.
+    /// - Parameter origin: The origin of the entries, if the message already specifies it.
     mutating func entries(_ entries: [StoreEntry], origin: String? = nil) {
         self.origin = origin
         bucket = nil
@@ -78,7 +78,7 @@ private struct EntryFlags: OptionSet {
     static let known: EntryFlags = [.tombstone, .sameBucket, .sameOrigin]
 }
 
-/// Reads what ``StoreWriter`` of any node wrote, and checks everything.
+/// Decodes and validates the output of another node's ``StoreWriter``.
 struct StoreReader {
     private let bytes: ArraySlice<UInt8>
     private var position: Int
@@ -90,7 +90,7 @@ struct StoreReader {
 
     var remaining: Int { bytes.endIndex - position }
 
-    /// Nothing may be left.
+    /// Checks that no bytes remain.
     func end() throws(StoreWireError) {
         guard remaining == 0 else { throw .tooLarge }
     }
@@ -111,7 +111,8 @@ struct StoreReader {
         throw .outOfRange
     }
 
-    /// How many items follow, each of at least `each` bytes; a number that the rest cannot hold is refused.
+    /// Reads the number of items that follow, each at least `each` bytes long. Rejects a count that cannot fit in the
+    /// remaining bytes.
     mutating func count(each: Int) throws(StoreWireError) -> Int {
         let value = try number()
         guard value <= UInt64(remaining / each) else { throw .truncated }
@@ -136,7 +137,7 @@ struct StoreReader {
 
     mutating func data(maximum: Int) throws(StoreWireError) -> [UInt8] { [UInt8](try piece(maximum: maximum)) }
 
-    /// A text that is not empty, and UTF-8.
+    /// Reads a non-empty UTF-8 string.
     mutating func text(maximum: Int) throws(StoreWireError) -> String {
         let piece = try piece(maximum: maximum)
         guard !piece.isEmpty, let text = String(validating: piece, as: UTF8.self) else { throw .name }
@@ -152,7 +153,7 @@ struct StoreReader {
     mutating func entries(origin: String? = nil) throws(StoreWireError) -> [StoreEntry] {
         var origin = origin
         var bucket: String?
-        // Flags, a key of one byte, a stamp.
+        // The smallest entry: flags, a one-byte key and a stamp.
         let count = try count(each: 11)
         var entries: [StoreEntry] = []
         entries.reserveCapacity(count)
@@ -172,7 +173,7 @@ struct StoreReader {
     }
 
     mutating func vector() throws(StoreWireError) -> VersionVector {
-        // A name of one byte behind its length, a stamp.
+        // The smallest component: a length, a one-byte name and a stamp.
         let count = try count(each: 10)
         guard count <= StoreLimits.origins else { throw .tooLarge }
         var stamps: [String: StoreStamp] = [:]

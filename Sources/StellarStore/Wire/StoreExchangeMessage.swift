@@ -1,19 +1,19 @@
-/// A message of a ``StoreExchange``, on a stream that keeps messages apart.
+/// A message of a ``StoreExchange``. The stream provides the framing.
 ///
 /// | byte | message | contents |
 /// |---|---|---|
-/// | `05` | hello | node, 1 for everything, vector, purged, its members |
+/// | `05` | hello | node, 1 for a full exchange, vector, purged, members |
 /// | `02` | entries | entries |
-/// | `03` | end | digest of both together from the caller; 0 from the other |
-/// | `04` | done | digest of both together |
+/// | `03` | end | the merged digest from the caller; 0 from the called node |
+/// | `04` | done | the merged digest |
 ///
 /// Development versions used `01` for hello and stored other records, so an exchange with them fails at its first message.
 enum StoreExchangeMessage: Sendable, Hashable {
     case hello(Hello)
     case entries([StoreEntry])
-    /// No entries follow. The caller has the other's entries by now, so it sends the digest of both together.
+    /// No more entries follow. The caller has the peer's entries by now, so it sends the digest of the merged contents.
     case end(UInt64)
-    /// All is on the disk.
+    /// All entries are on disk.
     case done(UInt64)
 
     struct Hello: Sendable, Hashable {
@@ -21,7 +21,7 @@ enum StoreExchangeMessage: Sendable, Hashable {
         var isFull: Bool
         var vector: VersionVector
         var purged: VersionVector
-        /// The nodes for which its tombstones wait.
+        /// The nodes for which the sender keeps tombstones.
         var members: [String]
     }
 

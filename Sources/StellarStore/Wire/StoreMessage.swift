@@ -1,33 +1,33 @@
-/// A message of the store in gossip's user messages: one byte for the type, then its contents.
+/// A store message, sent as a gossip user message: one type byte followed by the contents.
 ///
 /// | byte | message | contents |
 /// |---|---|---|
 /// | `b1` | fresh | origin, previous, upTo, entries |
 /// | `b2` | learnt | entries |
 /// | `b3` | notice | holder, a vector |
-/// | `b4` | probe | node, digests of its vector, of what is alive and of its tombstones, after which stamp these count, clock |
-/// | `b5` | seen | node, life, number, up to which stamp of the receiver, its own last stamp, clock |
+/// | `b4` | probe | node, digests of the vector, live entries and tombstones, tombstone floor, clock |
+/// | `b5` | seen | node, life, number, acknowledged stamp of the receiver, the sender's last stamp, clock |
 ///
 /// Development versions used `a1` to `a5` and stored other records, so each side ignores the other's messages.
 package enum StoreMessage: Sendable, Hashable {
-    /// Passed on: all that an origin wrote since `previous`.
+    /// Broadcast: all writes of an origin since `previous`.
     case fresh(StoreRun)
-    /// Passed on: entries that a node got in an exchange. They move no vector.
+    /// Broadcast: entries that a node received in an exchange. They do not advance any vector.
     case learnt([StoreEntry])
-    /// Passed on: `holder` has the writes of these origins up to these stamps; they do not fit a datagram.
+    /// Broadcast: `holder` has writes up to these stamps, which do not fit in a datagram.
     case notice(holder: String, VersionVector)
-    /// To one node: sums of what `node` has.
+    /// Sent to one node: the digests of the sender's contents.
     case probe(StoreProbe)
-    /// To the origin: what `node` has of its writes.
+    /// Sent to an origin: an acknowledgement of its writes.
     case seen(StoreSeen)
 }
 
-/// Writes of one node, one after the other.
+/// Consecutive writes of one node.
 package struct StoreRun: Sendable, Hashable {
     package var origin: String
     /// The origin's last write before these.
     package var previous: StoreStamp
-    /// The last of these: the origin wrote nothing else between `previous` and here.
+    /// The stamp of the last write. The origin wrote nothing else between `previous` and this stamp.
     package var upTo: StoreStamp
     package var entries: [StoreEntry]
 
@@ -39,28 +39,28 @@ package struct StoreRun: Sendable, Hashable {
     }
 }
 
-/// Short sums of all that a node has. Two nodes with equal sums have the same.
+/// Digests of a node's contents. Nodes with equal digests have the same contents.
 package struct StoreProbe: Sendable, Hashable {
     package var node: String
     package var vector: UInt64
     package var living: UInt64
-    /// The sum of the tombstones after `floor`; those up to it may be forgotten at `node`.
+    /// The digest of the tombstones after `floor`. `node` may have purged older ones.
     package var tombstones: UInt64
     package var floor: StoreStamp
     /// The wall clock of `node`, in milliseconds since 1970.
     package var clock: UInt64 = 0
 }
 
-/// What a node has of the receiver's writes.
+/// A node's acknowledgement of the receiver's writes.
 package struct StoreSeen: Sendable, Hashable {
     package var node: String
-    /// A random number of this life of `node`: what an earlier life had may be lost.
+    /// A random id of the current run of `node`. Data acknowledged by an earlier run may have been lost.
     package var life: UInt64
-    /// Counts up in a life: of two messages that overtook each other the later one counts.
+    /// A sequence number within `life`, so that the newer of two reordered messages wins.
     package var number: UInt64
-    /// `node` has all that the receiver wrote up to here.
+    /// `node` has all of the receiver's writes up to this stamp.
     package var upTo: StoreStamp
-    /// `node` itself had written up to here then.
+    /// The stamp of the last write of `node` when it sent this message.
     package var own: StoreStamp
     /// The wall clock of `node`, in milliseconds since 1970.
     package var clock: UInt64 = 0
@@ -119,7 +119,7 @@ extension StoreMessage {
             let origin = try reader.nodeName()
             let (previous, upTo) = (try reader.stamp(), try reader.stamp())
             let entries = try reader.entries(origin: origin)
-            // A run has only its own origin's writes, between its two stamps.
+            // A run may contain only its origin's writes, with stamps within its range.
             guard previous < upTo,
                 entries.allSatisfy({ $0.origin == origin && $0.stamp > previous && $0.stamp <= upTo })
             else { throw .outOfRange }

@@ -1,15 +1,15 @@
-/// Why bytes from another node are not a message of the store.
+/// An error in decoding a store message from another node.
 package enum StoreWireError: Error, Sendable, Hashable {
-    /// The bytes end in the middle of something.
+    /// The data ends unexpectedly.
     case truncated
-    /// A message that cannot come now, or flags that do not exist.
+    /// An unexpected message, or unknown flags.
     case wrongType
     /// A number outside the field's range.
     case outOfRange
-    /// More than a limit allows, or bytes after the end.
+    /// A limit is exceeded, or there are trailing bytes.
     case tooLarge
-    /// There is no message of this type.
+    /// An unknown message type.
     case unknownType(UInt8)
-    /// A text that is empty or not UTF-8, or a node's name with control characters.
+    /// A string that is empty or invalid UTF-8, or a node name with control characters.
     case name
 }

@@ -1,8 +1,9 @@
 import Glibc
 
-/// A program of this package: from the test build, or from the folder `STELLAR_PROGRAMS`, for example that of `make release`.
+/// Locates this package's binaries in the test build, or in the directory `STELLAR_PROGRAMS` (for example, the output
+/// of `make release`).
 package enum BuiltProduct {
-    /// The path of a product, e.g. `stellar`. A test build puts it beside the test program.
+    /// The path of a product such as `stellar`. A test build puts it next to the test binary.
     package static func path(_ name: String) -> String {
         if let folder = getenv("STELLAR_PROGRAMS").map({ String(cString: $0) }) { return "\(folder)/\(name)" }
         var buffer = [CChar](repeating: 0, count: Int(PATH_MAX))

@@ -1,6 +1,6 @@
-/// A daemon crashed, which a test may not notice: the rest of the cluster goes on without it.
+/// A daemon crashed. A test might otherwise miss this, because the rest of the cluster keeps running.
 struct DaemonCrash: Error {
-    /// What Swift's runtime wrote.
+    /// The Swift runtime's crash message.
     let reason: String
 
     /// - Parameter log: all output of a daemon.

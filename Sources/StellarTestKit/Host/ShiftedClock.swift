@@ -1,13 +1,15 @@
 import Glibc
 
-/// A wrong wall clock for one program: a library that replaces glibc's functions for the time of day (ld.so(8), `LD_PRELOAD`)
-/// and adds an offset from a file. Monotonic clocks stay right, as on a machine with a wrong date. The kernel cannot do this:
-/// time namespaces (time_namespaces(7)) do not change CLOCK_REALTIME.
+/// Shifts the wall clock of one process.
+///
+/// A preloaded library (ld.so(8), `LD_PRELOAD`) replaces glibc's time-of-day functions and adds an offset from a file.
+/// Monotonic clocks are unaffected, as on a machine with a wrong date. Time namespaces cannot do this, because they do
+/// not change CLOCK_REALTIME (time_namespaces(7)).
 struct ShiftedClock: Sendable {
     private let library: String
     private let file: String
 
-    /// Compiles the library in the folder.
+    /// Compiles the library in `directory`.
     init(directory: String) async throws {
         let source = "\(directory)/clock.c"
         library = "\(directory)/clock.so"
@@ -21,7 +23,7 @@ struct ShiftedClock: Sendable {
     /// The command prefix that runs a program with this clock.
     var wrapper: [String] { ["env", "LD_PRELOAD=\(library)", "STELLAR_TEST_CLOCK=\(file)"] }
 
-    /// Sets the offset, also for programs that run: they have the file's eight bytes mapped.
+    /// Sets the offset. Running processes see the change, because they map the file into memory.
     func shift(by offset: Duration) throws {
         let descriptor = open(file, O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw FileFailure(path: file, operation: "open", number: errno) }

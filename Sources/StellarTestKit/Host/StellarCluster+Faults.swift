@@ -1,9 +1,9 @@
 import Synchronization
 
-/// Faults of the network between hosts.
+/// Network fault injection.
 extension StellarCluster {
-    /// Moves each group of nodes to a bridge of its own: they reach only each other. The other nodes stay on the common bridge,
-    /// with the registry.
+    /// Partitions the network by moving each group of nodes to its own bridge. The remaining nodes stay on the common
+    /// bridge with the registry.
     package func split(_ sides: [[Node]]) async throws {
         for (number, side) in sides.enumerated() {
             let bridge = "side\(number)"
@@ -23,7 +23,7 @@ extension StellarCluster {
         )
     }
 
-    /// Counts the packets between nodes that have an address of containers: none does where they travel in tunnels.
+    /// Starts counting packets between nodes that carry a container address. Tunnelled packets are not counted.
     package func countContainerPackets() async throws {
         try await nft("add", "table", "bridge", Self.counters)
         try await nft("add", "chain", "bridge", Self.counters, "clear", "{ type filter hook forward priority 0; }")
@@ -32,7 +32,7 @@ extension StellarCluster {
         }
     }
 
-    /// Since ``countContainerPackets()``.
+    /// The number of packets counted since ``countContainerPackets()`` was called.
     package func containerPackets() async throws -> Int {
         let listed = try await ChildProcess.check(
             "nsenter",
@@ -77,7 +77,7 @@ extension StellarCluster.Node {
         try await ChildProcess.check("ip", ["-n", hub, "link", "set", port, "master", "bridge", "up"])
     }
 
-    /// A loose cable: unplugs and replugs the node several times, each for a random time up to `longest`.
+    /// Unplugs and replugs the node several times, each for a random duration up to `longest`.
     package func flap(_ times: Int, upTo longest: Duration, seed: UInt64) async throws {
         var random = SplitMix64(seed: seed)
         for _ in 0..<times {
@@ -88,12 +88,12 @@ extension StellarCluster.Node {
         }
     }
 
-    /// Ends the host at once, with all processes and containers and everything that a host keeps in memory: its network, mounts,
-    /// and files below `/run`. Needs a containerd per node.
+    /// Simulates a power loss. Kills the host's processes and containers, and discards its network state, mounts and
+    /// files under `/run`. Requires one containerd per node.
     package func losePower() async throws {
         kill()
         await containerd?.losePower()
-        Leavings.unmountAll(below: directory)
+        Leftovers.unmountAll(below: directory)
         TemporaryDirectory.remove(stateDirectory)
         try await ChildProcess.check("ip", ["-n", hub, "link", "delete", port])
         try await ChildProcess.check("ip", ["netns", "delete", namespace])
@@ -111,21 +111,21 @@ extension StellarCluster.Node {
         let path: String
     }
 
-    /// Copies the data directory. The daemon must not run.
+    /// Copies the data directory. The daemon must be stopped.
     package func saveDisk() async throws -> SavedDisk {
         let path = "\(directory)/data.\(UInt32.random(in: 0...UInt32.max))"
         try await ChildProcess.check("cp", ["-a", dataDirectory, path])
         return SavedDisk(path: path)
     }
 
-    /// Replaces the data directory by an old copy. The daemon must not run.
+    /// Replaces the data directory with a saved copy. The daemon must be stopped.
     package func restoreDisk(_ saved: SavedDisk) async throws {
         TemporaryDirectory.remove(dataDirectory)
         try await ChildProcess.check("cp", ["-a", saved.path, dataDirectory])
     }
 
-    /// Shifts the node's wall clock. Changes a running daemon only if its clock was shifted before its start; otherwise from its
-    /// next start on.
+    /// Shifts the node's wall clock. A running daemon is affected only if it was started with a shifted clock.
+    /// Otherwise the shift applies from the next start.
     package func shiftClock(by offset: Duration) async throws {
         let clock: ShiftedClock
         if let present = state.withLock({ $0.clock }) {

@@ -6,14 +6,14 @@ extension StellarCluster {
     /// A host: a network namespace with a daemon.
     package final class Node: Sendable {
         package let name: String
-        /// Its network namespace, below `/run/netns`.
+        /// The name of the node's network namespace in `/run/netns`.
         package let namespace: String
         package let directory: String
-        /// The other end of its link, in the hub.
+        /// The hub's end of the node's veth pair.
         package let port: String
-        /// containerd's namespace of its containers, which no other node has.
+        /// The node's own containerd namespace.
         package let containerdNamespace: String
-        /// The hardware address of its link.
+        /// The MAC address of the node's interface.
         let hardwareAddress: String
         let hub: String
 
@@ -50,9 +50,9 @@ extension StellarCluster {
         package var socket: String { "unix://\(stateDirectory)/stellar.sock" }
         /// The running daemon; nil while it is stopped.
         package var daemon: BackgroundProcess? { state.withLock { $0.daemon } }
-        /// The containerd of its containers, its own or a shared one; nil without.
+        /// The node's own or shared containerd, or nil if it has none.
         package var containerd: TestContainerd? { state.withLock { $0.containerd } }
-        /// More flags of `stellar server`, from the next ``start()`` on. Of a flag that is given twice, the last counts.
+        /// Additional `stellar server` flags for the next ``start()``. If a flag is repeated, the last value wins.
         package var flags: [String] {
             get { state.withLock { $0.flags } }
             set { state.withLock { $0.flags = newValue } }
@@ -113,11 +113,11 @@ extension StellarCluster {
             return arguments + NewestPrograms.daemonFlags
         }
 
-        /// The bridge of a host with encrypted tunnels. The hosts share `/run`, where wireguard-go has a socket for the name of
-        /// each device, and that follows from the bridge's first 12 bytes.
+        /// A unique bridge name for a host with encrypted tunnels. The hosts share `/run`, where wireguard-go names a
+        /// socket after each device, and the device name is derived from the first 12 bytes of the bridge name.
         package var tunnelBridge: String { String((port.dropFirst(4) + namespace).prefix(12)) }
 
-        /// Removes the device of the tunnels. Its process would keep the network namespace.
+        /// Removes the tunnel device, whose process would otherwise keep the network namespace alive.
         func removeTunnel() async {
             _ = try? await ChildProcess.run("ip", ["-n", namespace, "link", "delete", "wg-\(tunnelBridge)"])
         }
@@ -126,7 +126,7 @@ extension StellarCluster {
         /// namespace: containerd would not see the network namespaces of containers.
         package var wrapper: [String] { ["nsenter", "--net=/run/netns/\(namespace)"] }
 
-        /// Gives the daemon an `/etc/hosts` of its own, which ``setHosts(_:)`` changes, from the next ``start()`` on.
+        /// Gives the daemon its own `/etc/hosts` from the next ``start()``. Change it with ``setHosts(_:)``.
         package func useOwnHosts(_ text: String) throws {
             try setHosts(text)
             state.withLock { $0.hasOwnHosts = true }
@@ -138,18 +138,18 @@ extension StellarCluster {
 
         private var hosts: String { "\(directory)/hosts" }
 
-        /// Mounts the file over `/etc/hosts`, in a mount namespace that ends with the daemon.
+        /// Mounts the file over `/etc/hosts` in a mount namespace that is private to the daemon.
         private var hostsWrapper: [String] {
             guard state.withLock({ $0.hasOwnHosts }) else { return [] }
             return ["unshare", "--mount", "sh", "-c", "mount --bind \"$0\" /etc/hosts && exec \"$@\"", hosts]
         }
 
-        /// Runs the daemon behind a command prefix, from the next ``start()`` on.
+        /// Sets a command prefix for the daemon, from the next ``start()``.
         package func useSandbox(_ prefix: [String]) { state.withLock { $0.sandbox = prefix } }
 
         /// Runs the daemon of another version, from the next ``start()`` on.
         ///
-        /// - Parameter folder: has its programs; nil for those of this version.
+        /// - Parameter folder: the directory with that version's binaries, or nil for the current build.
         package func usePrograms(in folder: String?) { state.withLock { $0.programs = folder } }
 
         /// The command that ``launch()`` runs.
@@ -193,7 +193,7 @@ extension StellarCluster {
             if let ended { throw StellarHost.DaemonEnded(status: ended, log: tailOfLog()) }
         }
 
-        /// Stops the daemon as an operator does. Returns its exit status.
+        /// Stops the daemon gracefully. Returns its exit status.
         @discardableResult
         package func stop() async -> Int32? {
             let daemon = state.withLock { state in
@@ -203,7 +203,7 @@ extension StellarCluster {
             return await daemon?.stop()
         }
 
-        /// `kill -9` of the daemon.
+        /// Kills the daemon with SIGKILL.
         package func kill() {
             let daemon = state.withLock { state in
                 defer { state.daemon = nil }
@@ -253,14 +253,14 @@ extension StellarCluster {
 
         private var ctrOptions: [String] { ["-a", containerd?.address ?? "none", "-n", containerdNamespace] }
 
-        /// Writes a file into the host's folder, and returns its path.
+        /// Writes a file in the host's directory, and returns its path.
         package func file(_ name: String, _ text: String) throws -> String {
             let path = "\(directory)/\(name)"
             try TemporaryDirectory.write(text.utf8, to: path)
             return path
         }
 
-        /// Everything that the daemon could leave behind on this host, one thing a line; see `scripts/leftovers.sh`.
+        /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/leftovers.sh`.
         package func leftovers() async throws -> String {
             let root = #filePath.replacing("/Sources/StellarTestKit/Host/StellarCluster+Node.swift", with: "")
             let script = "\(root)/scripts/leftovers.sh"

@@ -2,8 +2,8 @@ import FoundationEssentials
 import Glibc
 import Synchronization
 
-/// A cluster of hosts on one machine. Each has the built daemon in a network namespace of its own, and an address on a common
-/// bridge. The bridge is in a namespace, too: nothing reaches this machine's network, and any link can be cut.
+/// A test cluster on one machine. Each host runs the real daemon in its own network namespace, with an address on a
+/// common bridge. The bridge has a namespace too, so no traffic reaches this machine's network and any link can be cut.
 ///
 ///     try await StellarCluster.with(3, containerd: .each) { cluster in
 ///         for node in cluster.nodes { try await node.start() }
@@ -13,7 +13,7 @@ import Synchronization
 ///
 /// The faults are in `StellarCluster+Faults.swift`; ``Node`` is one host.
 package final class StellarCluster: Sendable {
-    /// The containerd of the nodes.
+    /// How containerd is provided to the nodes.
     package enum Containerd: String, Sendable, CaseIterable {
         /// No containerd: for tests that need no containers.
         case none
@@ -27,7 +27,7 @@ package final class StellarCluster: Sendable {
     /// The network namespace of the bridge, which is named `bridge`.
     package let hub: String
     package let containerd: Containerd
-    /// The folder of all its files.
+    /// The directory that holds all of the cluster's files.
     package let directory: String
     let prefix: String
     private let parts = Mutex(Parts())
@@ -43,8 +43,8 @@ package final class StellarCluster: Sendable {
 
     /// - Parameters:
     ///   - count: at most 250.
-    ///   - directory: the folder of all its files; must exist and have a unique name.
-    ///   - prefix: the start of the names of network and containerd namespaces.
+    ///   - directory: the directory for the cluster's files. It must exist and have a unique name.
+    ///   - prefix: the name prefix for network and containerd namespaces.
     package init(count: Int, containerd: Containerd, directory: String, prefix: String) {
         self.containerd = containerd
         self.directory = directory
@@ -56,7 +56,7 @@ package final class StellarCluster: Sendable {
         }
     }
 
-    /// Makes a cluster, without starting daemons, and removes all of it when `body` leaves.
+    /// Runs `body` with a new cluster, and then removes the cluster. Does not start the daemons.
     package static func with<R: Sendable>(
         _ count: Int,
         containerd: Containerd = .none,
@@ -88,7 +88,7 @@ package final class StellarCluster: Sendable {
         }
     }
 
-    /// Makes the hosts, their containerds and the registry, and starts no daemon.
+    /// Creates the hosts, their containerd instances and the registry. Does not start the daemons.
     package func make() async throws {
         try await ChildProcess.check("ip", ["netns", "add", hub])
         // A fixed hardware address: otherwise the bridge takes that of a port, and changes it when that port is removed.
@@ -121,8 +121,8 @@ package final class StellarCluster: Sendable {
         }
     }
 
-    /// The number of hosts up to which the kernel learns their hardware addresses. Its neighbour table is shared by all network
-    /// namespaces and has room for `gc_thresh3` entries, 1,024 by default (arp(7)): the pairs of this many hosts.
+    /// The largest cluster that uses dynamic ARP. The kernel's neighbour table is shared by all network namespaces and
+    /// holds `gc_thresh3` entries, 1,024 by default (arp(7)), which is enough for every pair of this many hosts.
     private static let dynamicNeighbours = 30
 
     /// Adds permanent neighbour entries for all hosts on each host. They do not count for the limit (since Linux 5.0).
@@ -166,7 +166,8 @@ package final class StellarCluster: Sendable {
         }
     }
 
-    /// Pushes an image of this machine's redis under the name that the README uses. Returns its reference.
+    /// Pushes an image of this machine's Redis under the name that the original Stellar's example uses. Returns its
+    /// reference.
     @discardableResult
     package func pushRedis() async throws -> String {
         let root = #filePath.replacing("/Sources/StellarTestKit/Host/StellarCluster.swift", with: "")
@@ -181,23 +182,23 @@ package final class StellarCluster: Sendable {
     /// The command prefix that runs a program in the hub's network namespace.
     private var wrapper: [String] { ["nsenter", "--net=/run/netns/\(hub)"] }
 
-    /// Stops and removes everything, also a cluster that an earlier process made with the same directory and prefix.
+    /// Stops and removes the cluster, even if an earlier process created it with the same directory and prefix.
     package func remove() async {
         for node in nodes { node.kill() }
         let namespaces = nodes.map(\.containerdNamespace)
         for node in nodes where containerd == .each { await node.containerd?.remove() }
         if let shared = parts.withLock({ $0.shared }) { await shared.remove(namespaces: namespaces) }
         parts.withLock { $0 = Parts() }
-        // Only a cluster of an earlier process has such servers.
-        for process in Leavings.servers(below: directory) { _ = Glibc.kill(process, SIGKILL) }
-        for namespace in namespaces { await Leavings.removeContainers(of: namespace) }
-        // Network namespaces of containers are mounts below the state folder, which is a mount, too.
-        Leavings.unmountAll(below: directory)
+        // These servers exist only if an earlier process created the cluster.
+        for process in Leftovers.servers(below: directory) { _ = Glibc.kill(process, SIGKILL) }
+        for namespace in namespaces { await Leftovers.removeContainers(of: namespace) }
+        // Container network namespaces are mounted under the state directory, which is itself a mount.
+        Leftovers.unmountAll(below: directory)
         for node in nodes { await node.removeTunnel() }
         for namespace in nodes.map(\.namespace) + [hub] {
             _ = try? await ChildProcess.run("ip", ["netns", "delete", namespace])
         }
-        // A runc that ended just now may have left its folder again.
-        for namespace in namespaces { await Leavings.removeContainers(of: namespace) }
+        // A runc process that has only just exited may have recreated its directory.
+        for namespace in namespaces { await Leftovers.removeContainers(of: namespace) }
     }
 }

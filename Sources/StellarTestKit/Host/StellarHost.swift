@@ -2,8 +2,8 @@ import FoundationEssentials
 import Glibc
 import Synchronization
 
-/// A host for a test: a containerd, a registry on loopback, and the built `stellar`. It has folders, a bridge, a subnet and
-/// ports of its own, so that several hosts run at the same time, also beside a real one.
+/// A single test host with containerd, a registry on loopback, and the real `stellar` daemon. Each host has its own
+/// directories, bridge, subnet and ports, so several can run at once, even next to a real installation.
 ///
 ///     try await StellarHost.with { host in
 ///         let image = try await host.pushBusybox("app")
@@ -14,7 +14,7 @@ package final class StellarHost {
     package let containerd: TestContainerd
     /// The registry of this host, which also is its mirror of `docker.io`.
     package let registry: TestRegistry
-    /// A folder that ends with the host.
+    /// A temporary directory that is removed with the host.
     package let directory: String
     /// `127.0.0.1:PORT` of the API.
     package let address: String
@@ -24,12 +24,12 @@ package final class StellarHost {
     package let subnet: String
     /// The running daemon; nil while it is stopped.
     package private(set) var daemon: BackgroundProcess?
-    /// More flags of `stellar server`, from the next ``start()`` on. Of a flag that is given twice, the last counts.
+    /// Additional `stellar server` flags for the next ``start()``. If a flag is repeated, the last value wins.
     package var flags: [String] = []
-    /// More options of every `sctl`: those for TLS.
+    /// Additional options for every `sctl` call, such as TLS options.
     package var clientOptions: [String] = []
 
-    /// Limit for the start of a daemon: a debug build on a busy machine with two cores.
+    /// The daemon's startup timeout, long enough for a debug build on a busy two-core machine.
     package static let startLimit = Duration.seconds(180)
 
     package var dataDirectory: String { "\(directory)/data" }
@@ -37,7 +37,7 @@ package final class StellarHost {
     package var log: String { "\(directory)/stellar.log" }
     private let port: UInt16
     private let gossipPort: UInt16
-    /// Hosts share the machine's addresses, and so the ports of their proxies differ.
+    /// Hosts share the machine's IP addresses, so each proxy needs its own ports.
     private let proxyPorts: [UInt16]
     /// The second octet of the host's addresses, 16 to 255.
     private let network: Int
@@ -66,7 +66,7 @@ package final class StellarHost {
         try TemporaryDirectory.write(hosts.utf8, to: "\(mirror)/hosts.toml")
     }
 
-    /// Makes a host, and removes all of it when `body` leaves.
+    /// Runs `body` with a new host, and then removes the host.
     ///
     /// - Parameters:
     ///   - start: whether the daemon runs when `body` begins.
@@ -103,7 +103,7 @@ package final class StellarHost {
         try launch()
         let ended = try await eventually("stellar responds at \(address)", within: Self.startLimit) { () -> Int32?? in
             if let status = daemon?.status { return .some(status) }
-            // On the socket, which is made after the port and needs no certificates.
+            // Use the Unix socket, which is created after the TCP port and needs no certificates.
             let state = flags.lastIndex(of: "--state-dir").map { flags[$0 + 1] } ?? stateDirectory
             // Starting sctl takes CPU time from the daemon that is starting.
             guard access("\(state)/stellar.sock", F_OK) == 0 else { return nil }
@@ -114,7 +114,7 @@ package final class StellarHost {
         if let ended { throw DaemonEnded(status: ended, log: tailOfLog()) }
     }
 
-    /// The daemon ended during its start.
+    /// The daemon exited during startup.
     package struct DaemonEnded: Error {
         package let status: Int32
         package let log: String
@@ -143,7 +143,7 @@ package final class StellarHost {
         )
     }
 
-    /// Stops the daemon as an operator does. Returns its exit status.
+    /// Stops the daemon gracefully. Returns its exit status.
     @discardableResult
     package func stop() async -> Int32? {
         let status = await daemon?.stop(grace: .seconds(30))
@@ -151,7 +151,7 @@ package final class StellarHost {
         return status
     }
 
-    /// `kill -9` of the daemon.
+    /// Kills the daemon with SIGKILL.
     package func kill() {
         daemon?.kill()
         daemon = nil
@@ -168,7 +168,7 @@ package final class StellarHost {
         try await ChildProcess.check(BuiltProduct.path("sctl"), ["--addr", address] + clientOptions + arguments)
     }
 
-    /// Writes a file into the host's folder, and returns its path.
+    /// Writes a file in the host's directory, and returns its path.
     package func file(_ name: String, _ text: String) throws -> String {
         let path = "\(directory)/\(name)"
         try TemporaryDirectory.write(text.utf8, to: path)
@@ -182,7 +182,7 @@ package final class StellarHost {
         }
     }
 
-    /// Everything that the daemon could leave behind on this host, one thing a line; see `scripts/leftovers.sh`.
+    /// Lists the resources that the daemon could leak on this host, one per line. See `scripts/leftovers.sh`.
     package func leftovers() async throws -> String {
         let root = #filePath.replacing("/Sources/StellarTestKit/Host/StellarHost.swift", with: "")
         return try await ChildProcess.check(
@@ -207,10 +207,10 @@ package final class StellarHost {
     private func remove() async {
         kill()
         // The proxy outlives its daemon.
-        for process in Leavings.servers(below: directory) { _ = Glibc.kill(process, SIGKILL) }
+        for process in Leftovers.servers(below: directory) { _ = Glibc.kill(process, SIGKILL) }
         _ = try? await ChildProcess.run("ip", ["link", "delete", bridge])
-        // Network namespaces are mounts below the state folder, which is a mount, too.
-        Leavings.unmountAll(below: directory)
+        // Network namespaces are mounted under the state directory, which is itself a mount.
+        Leftovers.unmountAll(below: directory)
         await removeRules()
     }
 

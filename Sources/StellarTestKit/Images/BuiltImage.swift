@@ -1,4 +1,4 @@
-/// An image in a folder, to be pushed or imported.
+/// An image on disk, ready to be pushed or imported.
 package struct BuiltImage: Sendable {
     package let layout: OCILayout
     /// The descriptor of the image: its manifest, or its index.

@@ -1,8 +1,8 @@
 import Glibc
 import Synchronization
 
-/// An HTTP/1.1 server with responses of the test: it can break off in the middle, lie, hang and redirect. Real registries are
-/// ``TestRegistry``; use this one only for faults.
+/// An HTTP/1.1 server with scripted responses. It can truncate a response, send a wrong length, hang or redirect. Use
+/// it only to inject faults, and ``TestRegistry`` otherwise.
 ///
 /// Each connection has one request; the server closes it after the response.
 package final class FakeRegistry: Sendable {
@@ -10,7 +10,7 @@ package final class FakeRegistry: Sendable {
         package var method: String
         /// The path with the query string.
         package var path: String
-        /// By name in lower case.
+        /// The headers, keyed by lowercase name.
         package var headers: [String: String]
         package var body: [UInt8]
     }
@@ -165,7 +165,7 @@ package final class FakeRegistry: Sendable {
     }
 }
 
-/// A thread for blocking work, which would take a thread of Swift's task pool otherwise.
+/// A dedicated thread for blocking work, which would otherwise occupy Swift's cooperative thread pool.
 private enum OwnedThread {
     private final class Work: Sendable {
         let body: @Sendable () -> Void

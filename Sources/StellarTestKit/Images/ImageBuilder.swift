@@ -57,7 +57,8 @@ package struct ImageBuilder: Sendable {
     package var healthCheck: [String] = []
     package var labels: [String: String] = [:]
     package var volumes: [String] = []
-    /// Changes the file of the topmost layer before its digest is computed: for images with right digests and wrong content.
+    /// Modifies the top layer's file before its digest is computed, to build an image with valid digests but invalid
+    /// content.
     package var spoil: (@Sendable (String) throws -> Void)?
 
     package init(layers: [[Entry]]) {

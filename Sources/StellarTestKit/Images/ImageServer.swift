@@ -1,7 +1,7 @@
 import FoundationEssentials
 import Synchronization
 
-/// A registry that serves images of a test. Each repository can have a fault, until the test serves it again.
+/// A registry that serves a test's images. A fault on a repository lasts until the test serves that repository again.
 package final class ImageServer: Sendable {
     /// Changes the response of a healthy registry.
     package typealias Fault = @Sendable (FakeRegistry.Request, FakeRegistry.Response) -> FakeRegistry.Response

@@ -1,6 +1,6 @@
 import FoundationEssentials
 
-/// A folder in the form of the OCI image layout: `oci-layout`, `index.json`, `blobs/sha256/…`.
+/// A directory in the OCI image layout: `oci-layout`, `index.json`, `blobs/sha256/…`.
 package struct OCILayout: Sendable {
     package struct Descriptor: Sendable, Hashable {
         package var mediaType: String
@@ -59,7 +59,7 @@ package struct OCILayout: Sendable {
     }
 }
 
-/// JSON of a test. Keys are written in order, so that equal documents have equal digests.
+/// A JSON value for tests. Keys are written in order, so that equal documents have equal digests.
 package enum JSONValue: Sendable, Hashable, ExpressibleByStringLiteral, ExpressibleByIntegerLiteral,
     ExpressibleByArrayLiteral, ExpressibleByDictionaryLiteral
 {

@@ -16,7 +16,7 @@ package struct TestRegistry: Sendable {
     package let authentication: Authentication
     /// The file of the certificate authority (PEM); nil without TLS.
     package let authority: String?
-    /// The folder of its blobs, which a test may damage.
+    /// The registry's storage directory, which a test may corrupt.
     package let storage: String
     /// The command prefix (`nsenter`) that runs a program in the registry's network namespace; empty for this one.
     let wrapper: [String]
@@ -27,10 +27,10 @@ package struct TestRegistry: Sendable {
     /// bcrypt of ``password``, the only hash that docker-registry supports.
     private static let passwordHash = "$2y$05$abcdefghijklmnopqrstuuKcS.CYWVYVaLiiCKrrc0A5s3mGesJ9O"
 
-    /// Starts a registry, waits until it responds, and stops it when `body` leaves.
+    /// Runs `body` with a registry that is ready for requests, and then stops the registry.
     ///
     /// - Parameters:
-    ///   - tls: whether it has a certificate for 127.0.0.1, from a new authority.
+    ///   - tls: whether to serve TLS with a certificate for 127.0.0.1 from a new CA.
     ///   - port: 0 for a free one.
     package static func with<R: Sendable>(
         authentication: Authentication = .none,
@@ -51,10 +51,10 @@ package struct TestRegistry: Sendable {
         }
     }
 
-    /// Starts a registry that stops with the last copy of the value, and waits until it responds.
+    /// Starts a registry and waits until it responds. It stops when the last copy of the value is released.
     ///
     /// - Parameters:
-    ///   - directory: for its files.
+    ///   - directory: the directory for the registry's files.
     ///   - host: the address for clients.
     ///   - address: the address to listen on; nil for `host`.
     ///   - wrapper: the command prefix that runs a program in the network namespace of that address.
@@ -91,7 +91,7 @@ package struct TestRegistry: Sendable {
         }
         try TemporaryDirectory.write(configuration.utf8, to: "\(directory)/config.yml")
         let command = wrapper + ["docker-registry", "serve", "\(directory)/config.yml"]
-        // It logs an error for each request of a missing blob: into a file, not into the test's output.
+        // The registry logs an error for every missing blob, so keep its log out of the test output.
         let log = "\(directory)/log"
         let registry = TestRegistry(
             host: host,

@@ -4,7 +4,7 @@ package import StellarStore
 import Synchronization
 
 extension ReplicatedStore {
-    /// The store of a node that knows nobody.
+    /// Opens a store for a node with no peers.
     package static func alone(_ database: Database, node: String) async throws -> ReplicatedStore {
         try await open(database, node: node, logger: Logger(label: "test", factory: { _ in SwiftLogNoOpLogHandler() }))
     }
@@ -14,41 +14,41 @@ extension ReplicatedStore {
 package final class FakeStoreNetwork: Sendable {
     private struct State {
         var stores: [String: ReplicatedStore] = [:]
-        var listeners: [String: @Sendable (StoreGossipNews) -> Void] = [:]
+        var listeners: [String: @Sendable (StoreGossipEvent) -> Void] = [:]
         var isGossipLost = false
         var deaf: Set<String> = []
         var dead: Set<String> = []
-        /// Frames that still pass in the next exchange; nil is all.
+        /// The number of frames to deliver in the next exchange, or nil for no limit.
         var frames: Int?
         var exchanges = 0
     }
 
     private let state = Mutex(State())
 
-    /// Exchanges that were begun.
+    /// The number of exchanges started.
     package var exchanges: Int { state.withLock { $0.exchanges } }
 
-    /// Whether messages of gossip are lost.
+    /// Whether gossip messages are dropped.
     package var isGossipLost: Bool {
         get { state.withLock { $0.isGossipLost } }
         set { state.withLock { $0.isGossipLost = newValue } }
     }
 
-    /// No message of gossip reaches this node any more.
+    /// Drops all further gossip messages to this node.
     package func deafen(_ name: String) { _ = state.withLock { $0.deaf.insert(name) } }
 
-    /// The next exchange breaks after so many frames.
+    /// Makes the next exchange fail after this many frames.
     package func breakNextExchange(after frames: Int) { state.withLock { $0.frames = frames } }
 
-    /// Takes a node for dead, for those who ask about everybody.
+    /// Marks a node as dead in the list of all members.
     package func declareDead(_ name: String) { _ = state.withLock { $0.dead.insert(name) } }
 
-    /// What a node knows of the others.
+    /// The transport through which a node reaches its peers.
     package func peers(of name: String) -> any StoreTransport { FakeStoreTransport(network: self, node: name) }
 
     package func store(_ name: String) -> ReplicatedStore? { state.withLock { $0.stores[name] } }
 
-    /// Runs `body` beside the stores of these nodes.
+    /// Runs `body` while the stores of these nodes are running.
     package static func with(
         _ names: [String],
         trust: StoreTrust = .gossip,
@@ -84,7 +84,7 @@ package final class FakeStoreNetwork: Sendable {
         }
     }
 
-    fileprivate func listen(_ name: String, _ report: @escaping @Sendable (StoreGossipNews) -> Void) {
+    fileprivate func listen(_ name: String, _ report: @escaping @Sendable (StoreGossipEvent) -> Void) {
         let others = state.withLock { state in
             state.listeners[name] = report
             return state.stores.keys.filter { $0 != name }
@@ -111,7 +111,7 @@ package final class FakeStoreNetwork: Sendable {
         }
     }
 
-    /// Frames that may pass in the exchange that begins now.
+    /// Starts an exchange, and returns its frame limit.
     fileprivate func begin() -> Int? {
         state.withLock { state in
             state.exchanges += 1
@@ -125,7 +125,7 @@ private struct FakeStoreGossip: StoreGossip {
     var network: FakeStoreNetwork
     var node: String
 
-    func listen(_ report: @escaping @Sendable (StoreGossipNews) -> Void) async {
+    func listen(_ report: @escaping @Sendable (StoreGossipEvent) -> Void) async {
         network.listen(node, report)
         let (never, continuation) = AsyncStream.makeStream(of: Void.self)
         await withTaskCancellationHandler {
@@ -188,9 +188,9 @@ private struct FakeStoreTransport: StoreTransport {
 }
 
 extension StoreChannel {
-    /// Two ends of one stream.
+    /// Creates the two ends of a stream.
     ///
-    /// - Parameter frames: After so many, in both directions together, it breaks.
+    /// - Parameter frames: The total number of frames, in both directions, after which the stream fails.
     package static func pair(frames: Int? = nil) -> (StoreChannel, StoreChannel) {
         let (there, toThere) = AsyncStream.makeStream(of: [UInt8].self)
         let (back, toBack) = AsyncStream.makeStream(of: [UInt8].self)

@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-/// Clusters of nodes of ours, of memberlist and of Serf. Each kind sees the changes of the others.
+/// Interoperability tests for clusters that mix Stellar, memberlist and Serf nodes.
 @Suite(.requires(.memberlist, .serf))
 struct MixedClusterTests {
     private typealias Options = ClusterNode.Options
@@ -66,7 +66,7 @@ struct MixedClusterTests {
             ClusterNode.Options(keys: [[UInt8](repeating: 3, count: 32)]),
         ]
     )
-    func eachKindSeesTheChangesOfTheOthers(options: ClusterNode.Options) async throws {
+    func changesPropagateAcrossImplementations(options: ClusterNode.Options) async throws {
         try await TemporaryDirectory.with { folder in
             let nodes = try await Self.cluster(3, in: folder, options)
             let all = nodes.values.flatMap { $0 }
@@ -125,8 +125,8 @@ struct MixedClusterTests {
         }
     }
 
-    /// From 33 nodes on the interval of push/pulls grows.
-    @Test func thirtyThreeNodesOfThreeKindsAgree() async throws {
+    /// The push/pull interval starts to scale at 33 nodes.
+    @Test func largeMixedClusterConverges() async throws {
         try await TemporaryDirectory.with { folder in
             let nodes = try await Self.cluster(11, in: folder, ClusterNode.Options())
             try await Self.agree(nodes.values.flatMap { $0 })
@@ -146,7 +146,7 @@ struct MixedClusterTests {
     /// Adds the new key on every node, then uses it on every node, then removes the old one, while messages go both
     /// ways.
     @Test(arguments: [(16, 32), (32, 24), (24, 16)])
-    func keysChangeWhileMessagesAreSent(old: Int, new: Int) async throws {
+    func keyRotationDoesNotInterruptMessages(old: Int, new: Int) async throws {
         let (oldKey, newKey) = ([UInt8](repeating: 4, count: old), [UInt8](repeating: 5, count: new))
         try await TemporaryDirectory.with { folder in
             let options = ClusterNode.Options(keys: [oldKey])

@@ -8,7 +8,7 @@ extension Compound {
     }
 }
 
-/// Messages that grow when they are decoded.
+/// Decompression bombs and other messages that expand when decoded.
 enum Bomb {
     /// A compressed message of `tables` times 7.4 million zeros, in 5,700 bytes each: every code stands for one zero
     /// more than the code before, until the table is full.
@@ -44,12 +44,12 @@ enum Bomb {
         return writer.bytes
     }
 
-    /// A message in a compound in a compound, and so on.
+    /// Wraps a message in nested compound messages.
     static func deep(_ message: [UInt8], levels: Int) -> [UInt8] {
         (0..<levels).reduce(message) { inner, _ in Compound.encode([inner]) }
     }
 
-    /// A compression in a compression, and so on.
+    /// Wraps a message in nested compressed messages.
     static func squeezed(_ message: [UInt8], levels: Int) -> [UInt8] {
         (0..<levels).reduce(message) { inner, _ in Compressed.encode(inner) }
     }

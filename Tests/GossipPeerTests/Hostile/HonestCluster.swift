@@ -5,8 +5,7 @@ import Testing
 
 @testable import StellarGossip
 
-/// Three honest nodes: `target`, which the test attacks, another node of ours and one of memberlist. And the attacker's
-/// socket.
+/// A cluster under attack: the `target` node, another Stellar node, a memberlist node, and the attacker's socket.
 final class HonestCluster {
     let target: ClusterNode
     let others: [ClusterNode]
@@ -14,7 +13,7 @@ final class HonestCluster {
     private let before: Memory
 
     struct Memory: Sendable {
-        /// Bytes now, anonymous (proc(5), RssAnon), and at most ever (VmHWM).
+        /// Current anonymous memory (RssAnon) and peak resident memory (VmHWM) in bytes. See proc(5).
         var now: Int
         var highest: Int
     }
@@ -100,7 +99,7 @@ final class HonestCluster {
         }
     }
 
-    /// The target runs, and its memory has not grown beyond the limits.
+    /// Checks that the target is still running and that its memory use is within the limits.
     func isUnharmed(growth: Int = 32 << 20, highest: Int = 256 << 20) async throws {
         #expect(target.process.status == nil)
         let after = try Self.memory(of: target)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import StellarGossip
 
-/// False messages in valid form: the node that they are about refutes them, and the others accept that.
+/// Well-formed but forged messages, which the affected node must refute.
 @Suite(.requires(.memberlist))
 struct HostileClaimTests {
     private static func claims(about name: String, _ incarnation: UInt32) -> [[UInt8]] {
@@ -39,7 +39,7 @@ struct HostileClaimTests {
         }
     }
 
-    /// No incarnation is the last: after the highest number comes the lowest.
+    /// Incarnations wrap around, so even the maximum value can be refuted.
     @Test func everyIncarnationCanBeRefuted() async throws {
         try await HonestCluster.with(kinds: [.ours, .ours]) { cluster in
             for highest in [UInt32.max, 1 << 31, (1 << 31) - 1, .max - 1, .max, 5, 1 << 30] {

@@ -84,7 +84,7 @@ struct HostileDatagramTests {
                 let sealed = try codec.encode([death], hasChecksum: true) { .init(using: &random) }
                 try await cluster.attack(sealed, counts: "drop.key")
             }
-            // On a stream the reason comes back encrypted, so a stranger without the key learns nothing.
+            // The error response on a stream is encrypted, so a client without the key learns nothing.
             let state = StreamMessage.pushPull(PushPull(nodes: [], isJoin: true)).encoded()
             let response = try await cluster.attack(stream: state, counts: "drop.key")
             #expect(response.isEmpty || response.first == MessageType.encrypted.rawValue)

@@ -39,7 +39,7 @@ struct HostileStreamTests {
     }
 
     /// More connections than the limit, and none of them sends a complete message.
-    @Test func endlessStreamsAreClosed() async throws {
+    @Test func incompleteStreamsTimeOut() async throws {
         try await HonestCluster.with { cluster in
             let beginnings = [[], [6], Self.header(nodes: 60_000), [10, 0x01, 0x00, 0x00, 0x00], [9]]
             var streams: [LoopbackSocket] = []

@@ -2,7 +2,7 @@ import FoundationEssentials
 import Glibc
 import StellarTestKit
 
-/// One node of a mixed cluster, of ours, of memberlist or of Serf: a process with a port of its own.
+/// A Stellar, memberlist or Serf process in a mixed cluster.
 final class ClusterNode: Sendable {
     enum Kind: String, Sendable, CaseIterable {
         case ours
@@ -79,7 +79,7 @@ final class ClusterNode: Sendable {
         return text.split(separator: "\n", omittingEmptySubsequences: false).dropLast().map(String.init)
     }
 
-    /// Waits until it prints a line with this beginning that contains a text.
+    /// Waits for an output line that starts with `beginning` and contains `text`.
     func says(_ beginning: String, containing text: String = "") async throws {
         try await eventually("\(name) says \(beginning) \(text)", every: .milliseconds(100)) {
             try output().contains { $0.hasPrefix(beginning) && $0.contains(text) } ? true : nil
@@ -135,7 +135,7 @@ final class ClusterNode: Sendable {
         )
     }
 
-    /// Gives it new metadata, and returns when the command has.
+    /// Updates the node's metadata and waits for the command to finish.
     func describe(as text: String) async throws {
         if kind == .serf {
             try await eventually("\(name) has tags") {

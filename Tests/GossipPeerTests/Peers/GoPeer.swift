@@ -71,7 +71,7 @@ final class GoPeer: Sendable {
 }
 
 extension GoPeer {
-    /// The program. It is built once, in the build folder, where the compiler's cache is, too.
+    /// The peer binary, built once in the build directory.
     private static let built = Task<String, any Error> {
         try await GoProgram.build("memberlist-peer", from: #filePath.replacing("/Peers/GoPeer.swift", with: "/peer"))
     }

@@ -32,7 +32,7 @@ struct ImageBuildTests {
         """#
 
     /// The laptop is not a node, and no registry has the image.
-    @Test func aProjectIsBuiltAndServedWithoutARegistry() async throws {
+    @Test func projectIsBuiltAndServedWithoutRegistry() async throws {
         try await StellarCluster.with(4, containerd: .each) { cluster in
             let nodes = Array(cluster.nodes.prefix(3))
             let laptop = cluster.nodes[3]

@@ -4,7 +4,7 @@ import Testing
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(15)))
 struct ImageCleanupFaultTests {
     /// This takes about three minutes, because an image must have been unused for two.
-    @Test func aNearlyFullDiskLosesOnlyItsUnusedImages() async throws {
+    @Test func lowDiskSpaceRemovesOnlyUnusedImages() async throws {
         try await StellarCluster.with(1, containerd: .each) { cluster in
             let node = cluster.nodes[0]
             let content = "\(node.directory)/containerd/root/io.containerd.content.v1.content"

@@ -37,7 +37,7 @@ struct ImagePushFaultTests {
         }
     }
 
-    @Test func aPushSurvivesInterruptionsAndTheLossOfItsNode() async throws {
+    @Test func pushSurvivesInterruptionsAndNodeLoss() async throws {
         try await StellarCluster.with(3, containerd: .each) { cluster in
             try await cluster.form()
             let first = cluster.nodes[0]
@@ -64,7 +64,7 @@ struct ImagePushFaultTests {
         }
     }
 
-    @Test func badImagesAndAFullDiskLeaveNothing() async throws {
+    @Test func failedPushesLeaveNoDataBehind() async throws {
         try await StellarCluster.with(1, containerd: .each) { cluster in
             let node = cluster.nodes[0]
             let content = "\(node.directory)/containerd/root/io.containerd.content.v1.content"
@@ -116,7 +116,7 @@ struct ImagePushFaultTests {
         }
     }
 
-    @Test func aLimitedLoginCannotReadOrReplaceAnotherAppsImage() async throws {
+    @Test func appScopedLoginCannotReadOrReplaceOtherImages() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
             let node = cluster.nodes[0]
             let laptop = cluster.nodes[1]
@@ -130,11 +130,11 @@ struct ImagePushFaultTests {
                 #expect(result.status != 0 && result.errors.contains(message), "\(script): \(result)")
             }
             let push = "sctl images push \(own.layout.directory) --name bank:1"
-            try await expectRefusal(push, saying: "needs the role admin")
+            try await expectRefusal(push, saying: "requires the admin role")
             try await expectRefusal(push + " --app bank", saying: "is limited to")
             let stolen = "bank.pushed.stellar/bank:1@\(secret.target.digest)"
             let file = try laptop.file("shop.json", shellApp("shop", stolen, "sleep 1000"))
-            try await expectRefusal("sctl deploy -f \(file)", saying: "belongs to the app bank")
+            try await expectRefusal("sctl deploy -f \(file)", saying: "belongs to app bank")
 
             // The attacker knows the digests of the other app's image, but not the content of its last layer.
             let layer = secret.layout.path(of: secret.layers[1])
@@ -166,7 +166,7 @@ struct ImagePushFaultTests {
                 "shop.json",
                 shellApp("shop", "bank:1", "sleep 1000", #", "privileged": true"#)
             )
-            #expect(try await node.run("deploy", "-f", privileged).errors.contains("was pushed with the role deploy"))
+            #expect(try await node.run("deploy", "-f", privileged).errors.contains("was pushed with the deploy role"))
             // The same holds when a service of that app starts later, beside a privileged one.
             let later = """
                 name: shop
@@ -175,7 +175,7 @@ struct ImagePushFaultTests {
                   - {name: root, image: "bank:1", replicas: 0, privileged: true}
                 """
             try await node.sctl("deploy", "-f", node.file("shop.yaml", later))
-            #expect(try await node.run("scale", "shop.main", "1").errors.contains("was pushed with the role deploy"))
+            #expect(try await node.run("scale", "shop.main", "1").errors.contains("was pushed with the deploy role"))
             #expect(try await node.images().first { $0.name.hasPrefix("bank.") }?.digest == secret.target.digest)
         }
     }

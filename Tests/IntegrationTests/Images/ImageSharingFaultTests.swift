@@ -59,7 +59,7 @@ struct ImageSharingFaultTests {
         }
     }
 
-    @Test func cleanupRemovesOnlyWhatNothingNeeds() async throws {
+    @Test func pruneRemovesOnlyUnusedImages() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
             try await cluster.form()
             let node = cluster.nodes[0]
@@ -100,7 +100,7 @@ struct ImageSharingFaultTests {
         }
     }
 
-    @Test func oneLoginServesAPrivateRegistry() async throws {
+    @Test func oneRegistryLoginWorksOnAllNodes() async throws {
         try await TestRegistry.with(authentication: .basic) { registry in
             try await StellarHost.with { host in
                 let built = try await ImageBuilder.busybox().build(in: "\(host.directory)/image")
@@ -115,7 +115,7 @@ struct ImageSharingFaultTests {
                     refusal.contains(/node \S+:\s/) && refusal.contains("sctl registry login \(registry.host)"),
                     "\(refusal)"
                 )
-                #expect(try await logIn(with: "wrong").errors.contains("does not accept"))
+                #expect(try await logIn(with: "wrong").errors.contains("rejected the user name or password"))
                 #expect(try await logIn(with: TestRegistry.password).status == 0)
                 try await host.sctl("images", "pull", image)
                 #expect(try await host.sctl("registry", "list", "-o", "name") == registry.host + "\n")

@@ -1,11 +1,11 @@
 import StellarTestKit
 import Testing
 
-/// Nodes under addresses that others had, and hosts whose network works in part.
+/// Nodes that reuse other nodes' IP addresses, and nodes with partial connectivity.
 @Suite(.requires(.root, .netns, .cni), .timeLimit(.minutes(15)))
 struct AddressFaultTests {
-    /// Without a leave: the others know each address under another name.
-    @Test func namesMayMoveToAddressesOfOthers() async throws {
+    /// The nodes do not leave first, so their peers still associate each address with its previous owner.
+    @Test func nodesCanSwapAndReuseAddresses() async throws {
         try await StellarCluster.with(4) { cluster in
             let (first, second, third, new) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2], cluster.nodes[3])
             for node in [first, second, third] {
@@ -23,7 +23,7 @@ struct AddressFaultTests {
             for node in [second, third] { try await node.start() }
             try await hasAddresses(first, [(second, other), (third, one)])
 
-            // A new node has the address of a lost one, which comes back elsewhere.
+            // A new node takes a lost node's address, and the lost node returns with a different one.
             third.kill()
             try await third.move(to: "10.77.0.55")
             try await new.move(to: one)
@@ -44,8 +44,7 @@ struct AddressFaultTests {
         }
     }
 
-    /// The node stays alive for all, and the log says what is blocked.
-    @Test func blockedDatagramsAreNamedAndEndNoMembership() async throws {
+    @Test func blockedUDPIsLoggedAndNodeStaysAlive() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let (first, blocked) = (cluster.nodes[0], cluster.nodes[1])
@@ -56,7 +55,7 @@ struct AddressFaultTests {
             try await eventually("the log names UDP", within: .seconds(60)) {
                 first.logs(blocked.name, "UDP") || blocked.logs(first.name, "UDP") ? true : nil
             }
-            // Several detection periods.
+            // Wait for several failure detection periods.
             try await Task.sleep(for: .seconds(15))
             for node in cluster.nodes {
                 #expect(!node.logs(" warning ", " dead"), "\(node.tailOfLog())")
@@ -67,7 +66,7 @@ struct AddressFaultTests {
     }
 
     /// A node whose own link is down knows that it cannot reach anyone.
-    @Test func aNodeWithoutALinkReportsTheOthers() async throws {
+    @Test func nodeWithLinkDownReportsPeersAsDown() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let (first, second, alone) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])

@@ -9,10 +9,10 @@ final class AppClient: Sendable {
     private let cluster: StellarCluster
     private struct State {
         var random: SplitMix64
-        /// The numbers of replicas that the app can have now; 0 is no app.
+        /// The replica counts that the app may have now. 0 means that the app does not exist.
         var possible: Set<Int> = [0]
         var isFinished = false
-        /// Commands at different nodes can be concurrent: any acknowledged one can win.
+        /// Whether commands on different nodes may be concurrent, in which case any acknowledged one can win.
         var isConcurrent = false
         var history: [String] = []
     }
@@ -27,7 +27,7 @@ final class AppClient: Sendable {
 
     func finish() { state.withLock { $0.isFinished = true } }
 
-    /// The network is split, or clocks are wrong; or all nodes are connected and equal again.
+    /// Pass true during a partition or clock skew, and false once all nodes are connected and in sync again.
     func setConcurrent(_ isConcurrent: Bool) { state.withLock { $0.isConcurrent = isConcurrent } }
 
     func work() async throws {
@@ -52,16 +52,16 @@ final class AppClient: Sendable {
             let result = try await ChildProcess.run(BuiltProduct.path("sctl"), ["--addr", node.socket] + command)
             state.withLock { state in
                 switch result.status {
-                // Accepted; 9: not all of it runs yet.
+                // The command was accepted. Exit status 9 means that some replicas are not running yet.
                 case 0, 9:
-                    // A new app of which nothing ran is withdrawn.
+                    // A new app is removed again if none of its replicas ran.
                     let isPerhapsWithdrawn = result.status == 9 && creates && state.possible.contains(0)
                     if wasConcurrent || state.isConcurrent {
                         state.possible.formUnion(isPerhapsWithdrawn ? [0, replicas] : [replicas])
                     } else {
                         state.possible = isPerhapsWithdrawn ? [0, replicas] : [replicas]
                     }
-                // Refused: nothing happened.
+                // The command was rejected and had no effect.
                 case 2, 4: break
                 default: state.possible.insert(replicas)
                 }
@@ -93,9 +93,10 @@ final class AppClient: Sendable {
 }
 
 extension StellarCluster {
-    /// Waits until all nodes have what these clients got acknowledged. The clients are done, and the faults are over.
+    /// Waits until all nodes reflect the clients' acknowledged commands. Call this after the clients and faults have
+    /// stopped.
     ///
-    /// - Returns: the replicas of each app.
+    /// - Returns: The replica count of each app.
     func haveOutcomes(of clients: [AppClient], _ round: Int, _ words: String) async throws -> [String: Int] {
         try await seeEachOther()
         var apps: [String: Int] = [:]

@@ -1,7 +1,7 @@
 import StellarTestKit
 import Testing
 
-/// Apps on several hosts during failures of hosts, daemons, containerds and cables.
+/// Multi-node apps during failures of hosts, daemons, containerd and network links.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
 struct AppFaultTests {
     /// `kill -9` of any daemon, any containerd or both, while clients create, scale and delete apps at all nodes.
@@ -41,8 +41,8 @@ struct AppFaultTests {
         try await victim.responds()
     }
 
-    /// No majority is needed: either of two hosts loses its cable and its power, and the other one runs all commands.
-    @Test func eitherOfTwoHostsWorksAlone() async throws {
+    /// No quorum is needed: either of two nodes loses its link and its power, and the other still runs every command.
+    @Test func eitherOfTwoNodesWorksAlone() async throws {
         try await StellarCluster.with(2, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
@@ -55,7 +55,7 @@ struct AppFaultTests {
                 try await lost.unplug()
                 lost.kill()
                 await lost.containerd?.stop(crash: true)
-                // Also before the lost node is detected as dead.
+                // Commands also work before the lost node is declared dead.
                 try await other.create("soon", image, replicas: 1)
                 try await other.write("alone-\(other.name)", "done")
                 try await other.write("of-\(lost.name)", nil)
@@ -67,7 +67,7 @@ struct AppFaultTests {
                 try await lost.replug()
                 try await lost.start()
                 try await cluster.seeEachOther()
-                // Its apps were deleted while it was dead.
+                // The node's apps were deleted while it was down.
                 try await cluster.isWhole(["spread": 0], "\(lost.name) is back")
                 try await cluster.agree(on: ["alone-\(other.name)": ["done"], "of-\(lost.name)": [nil]])
                 try await cluster.isUnchanged(since: before, "\(lost.name) is back")
@@ -75,7 +75,7 @@ struct AppFaultTests {
         }
     }
 
-    /// The node runs every command, or names the lost node that a part of it waits for.
+    /// Checks that each command completes on this node, or reports that it is waiting for the lost node.
     private func worksAlone(_ node: StellarCluster.Node, _ cluster: StellarCluster, _ image: String) async throws {
         try await node.create("alone", image, replicas: 2)
         #expect(try await node.running().filter { $0.hasPrefix("alone.") }.count == 2)
@@ -83,7 +83,7 @@ struct AppFaultTests {
         try await node.sctl("apps", "restart", "alone")
         try await cluster.resolves("alone", among: [node], "alone")
         try await cluster.connected("alone", among: [node], "alone")
-        // Of an app on both nodes, the names of the live containers are resolved.
+        // For an app that spans both nodes, DNS returns the containers on the live node.
         try await cluster.resolves("spread", among: [node], "alone")
         let world = try await node.ping("10.77.0.254", from: "alone.main.0")
         #expect(world.status == 0, "\(world)")
@@ -98,7 +98,7 @@ struct AppFaultTests {
         }
     }
 
-    @Test func aReturningHostAppliesMissedCommands() async throws {
+    @Test func rejoiningNodeAppliesMissedCommands() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()

@@ -1,11 +1,11 @@
 import StellarTestKit
 import Testing
 
-/// Apps on several hosts with wrong clocks, an old disk, a full disk, or a power loss.
+/// Multi-node apps with clock skew, a restored disk, a full disk, or a power loss.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
 struct AppMachineFaultTests {
     /// One clock is an hour ahead and one an hour behind, during the whole test.
-    @Test func wrongClocksPowerCutsAndAnOldDiskUndoNothing() async throws {
+    @Test func commandsSurviveClockSkewPowerLossAndRestoredDisk() async throws {
         var random = SplitMix64(seed: Soak.seed("boots"))
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -22,7 +22,7 @@ struct AppMachineFaultTests {
         }
     }
 
-    /// The later command holds, whatever the clock of its node, as long as the nodes are connected.
+    /// While the nodes are connected, the later command wins regardless of clock skew.
     private func clocks(_ cluster: StellarCluster, _ image: String) async throws {
         let (right, fast, slow) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
         try await fast.create("web", image, replicas: 3)
@@ -66,7 +66,7 @@ struct AppMachineFaultTests {
         #expect(try await cluster.addresses(of: ["web"]) == addresses)
     }
 
-    /// Commands after the copy of the disk hold, and deleted apps stay deleted.
+    /// Restoring an old disk must not undo later commands or bring back deleted apps.
     private func oldDisk(_ cluster: StellarCluster, _ image: String, _ round: Int) async throws {
         let (first, old) = (cluster.nodes[0], cluster.nodes[2])
         try await first.create("goes", image, replicas: 3)
@@ -84,15 +84,16 @@ struct AppMachineFaultTests {
         try await old.start()
         try await cluster.seeEachOther()
         try await cluster.isWhole(["web": 6, "late": 3, "goes": 0], "the old disk is back, round \(round)")
-        // Its new commands hold.
+        // New commands on the restored node take effect.
         try await old.sctl("apps", "scale", "late", "4")
         try await old.sctl("apps", "delete", "web")
         try await cluster.isWhole(["web": 0, "late": 4], "commands of the node with the old disk")
         try await old.sctl("apps", "delete", "late")
     }
 
-    /// A node was away for so long that the others have forgotten a delete. Its old record of the app does not come back.
-    @Test func aForgottenDeleteHoldsForANodeThatWasAway() async throws {
+    /// A node was offline for so long that the others have dropped a tombstone. Its stale record must not bring the app
+    /// back.
+    @Test func deletedAppStaysDeletedAfterTombstoneExpires() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
@@ -119,8 +120,8 @@ struct AppMachineFaultTests {
         }
     }
 
-    /// The disk of the host is full: data, containers and images are on it.
-    @Test func aFullDiskStopsNoContainerAndNoOtherNode() async throws {
+    /// The full disk holds the node's data, containers and images.
+    @Test func fullDiskDoesNotStopContainersOrOtherNodes() async throws {
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, full) = (cluster.nodes[0], cluster.nodes[2])
@@ -144,14 +145,14 @@ struct AppMachineFaultTests {
                     if result.status == 0 { try await full.sctl("apps", "delete", "refused") }
                     return result.status != 0 ? true : nil
                 }
-                // The full node takes no new work; the command does not fail or hang for it.
+                // The full node takes no new replicas, and does not make the command fail or hang.
                 let more = try first.file("more.json", serverApp("more", image, replicas: 4))
                 let create = try await first.run("apps", "create", "-f", more)
                 // 9: not all replicas run yet.
                 #expect([0, 9].contains(create.status), "\(create)")
                 let delete = try await first.run("apps", "delete", "goes")
                 #expect(delete.status == 0 || delete.errors.contains("space"), "\(delete)")
-                // A process whose restart is not possible keeps running.
+                // A process that could not be started again is left running.
                 _ = try await full.run("apps", "restart", "web")
                 try await cluster.runs("web", 3, "restarted")
                 #expect(try await full.run("cluster", "nodes").status == 0)
@@ -175,7 +176,7 @@ struct AppMachineFaultTests {
 }
 
 extension StellarCluster.Node {
-    /// Does on the disk what a store does with deletes that are old enough. The daemon must not run.
+    /// Removes tombstones from the database, as the store does when they expire. The daemon must be stopped.
     fileprivate func forgetDeletes() async throws {
         let deletes = "FROM entries WHERE value IS NULL"
         let forgotten = try await ChildProcess.check(
@@ -193,7 +194,7 @@ extension StellarCluster.Node {
         #expect(forgotten.filter(\.isNumber) != "0")
     }
 
-    /// Runs `body` with all files of the node on a small disk. Its daemon must not run.
+    /// Runs `body` with all of the node's files on a small disk. The daemon must be stopped.
     func onDisk(mebibytes: Int, _ body: (MemoryDisk) async throws -> Void) async throws {
         await containerd?.stop()
         let aside = "\(directory).aside"

@@ -1,12 +1,12 @@
 import StellarTestKit
 import Testing
 
-/// Apps on several hosts during failures of the network between them. The cluster recovers by itself, and all nodes end as the
-/// last commands say. `Tests/SimulationTests` has splits of hours in virtual time; here they are short, except in `make soak`.
+/// Multi-node apps during network failures. The cluster must recover by itself, and all nodes must converge on the
+/// latest commands. Partitions are short except in `make soak`; `Tests/SimulationTests` covers hours in virtual time.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
 struct AppNetworkFaultTests {
-    /// One cluster has all faults, one after the other.
-    @Test func splitsOneWayLossAndLooseCablesHealByThemselves() async throws {
+    /// Injects the faults one after another into a single cluster.
+    @Test func clusterRecoversFromPartitionsOneWayLossAndFlapping() async throws {
         var random = SplitMix64(seed: Soak.seed("loose cables"))
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -27,7 +27,7 @@ struct AppNetworkFaultTests {
         }
     }
 
-    /// Both sides accept commands from the start of the split: about apps of their own, about one app, and deletes.
+    /// Both sides accept commands as soon as the partition starts: for separate apps, for the same app, and deletes.
     private func split(_ cluster: StellarCluster, _ image: String, _ seconds: Int) async throws {
         let when = "split for \(seconds) s"
         let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -37,12 +37,12 @@ struct AppNetworkFaultTests {
         try await cluster.agree(on: ["erased": ["before"], "kept": ["before"]], when)
         let end = ContinuousClock.now + .seconds(seconds)
         try await cluster.split([[third]])
-        // Both at once, before either side detects the split.
+        // Deploy on both sides concurrently, before either detects the partition.
         async let ours: Void = first.create("ours", image, replicas: 3)
         async let theirs: Void = third.create("theirs", image, replicas: 2)
         _ = try await (ours, theirs)
         try await second.sctl("apps", "scale", "both", "4")
-        // Of two commands about one app, the later one holds.
+        // Of two commands for the same app, the later one wins.
         try await third.sctl("apps", "scale", "both", "5")
         try await third.sctl("apps", "delete", "goes")
         try await first.write("one", "of the majority")
@@ -74,7 +74,7 @@ struct AppNetworkFaultTests {
         for app in ["both", "ours", "theirs"] { try await second.sctl("apps", "delete", app) }
     }
 
-    /// Two nodes have no connection, and a third one reaches both: gossip reports all of them as alive.
+    /// Two nodes cannot reach each other, but a third reaches both, so gossip reports all of them as alive.
     private func oneWay(
         _ cluster: StellarCluster,
         _ image: String,
@@ -101,7 +101,7 @@ struct AppNetworkFaultTests {
         for app in ["both", "mine", "yours"] { try await to.sctl("apps", "delete", app) }
     }
 
-    /// One node loses its link many times, while clients work at all nodes.
+    /// One node's link flaps while clients send commands to all nodes.
     private func flap(
         _ cluster: StellarCluster,
         _ image: String,
@@ -129,14 +129,14 @@ struct AppNetworkFaultTests {
     }
 
     /// The same containers reach each other again under the same names, without a restart.
-    @Test func namesAndRoutesSurviveAPulledCable() async throws {
+    @Test func dnsNamesAndRoutesSurviveLinkLoss() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
             try await cluster.nodes[0].create("web", image, replicas: 3)
             try await cluster.isWhole(["web": 3], "before")
             let before = try await state(of: cluster)
-            // After 30 seconds other nodes take over the replicas (Docs/Healing.md).
+            // After 30 seconds, other nodes would take over the replicas.
             for seconds in Soak.either([12], long: [5, 10, 15, 20]) {
                 for node in Soak.either([cluster.nodes[2]], long: cluster.nodes) {
                     try await node.unplug()

@@ -1,15 +1,15 @@
 import StellarTestKit
 import Testing
 
-/// Everything at once, as a Jepsen test does: three clients, kills, link faults and clock steps, with a model of the
-/// permitted results that knows commands of unknown outcome.
+/// A Jepsen-style test that combines three clients, kills, link faults and clock steps. A model tracks the permitted
+/// results, including commands whose outcome is unknown.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(180)))
 struct AppStormFaultTests {
     private enum Fault: CaseIterable {
         case kill, split, oneWay, flap, clock
     }
 
-    @Test func aStormEndsInAPermittedState() async throws {
+    @Test func combinedFaultsConvergeToValidState() async throws {
         var random = SplitMix64(seed: Soak.seed("storm"))
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -69,7 +69,7 @@ struct AppStormFaultTests {
         for client in clients { client.setConcurrent(false) }
     }
 
-    /// Waits until each node has the writes that the others had made when all were connected again.
+    /// Waits until every node has all writes that were made before the network healed.
     private func converge(_ cluster: StellarCluster) async throws {
         for node in cluster.nodes {
             try await eventually("the others have the writes of \(node.name)", within: .seconds(120)) {

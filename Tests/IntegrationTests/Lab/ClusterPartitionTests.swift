@@ -33,7 +33,7 @@ struct ClusterPartitionTests {
         return found
     }
 
-    @Test func anIsolatedNodeUndoesNeitherADeployNorAVolumeMove() async throws {
+    @Test func isolatedNodeCannotUndoDeployOrVolumeMove() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()

@@ -7,7 +7,7 @@ import Testing
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .postgres), .timeLimit(.minutes(60)))
 struct DatabaseMoveFaultTests {
     private enum Step: CaseIterable { case copying, stopping, finishing, starting }
-    /// The driver is the node that took the command. A bystander has no part in the move.
+    /// The driver is the node that received the command. A bystander is not involved in the move.
     private enum Victim { case source, target, driver, bystander }
     private enum Fault: CaseIterable { case kill, partition }
     private typealias Trial = (fault: Fault, victim: Victim, step: Step)
@@ -20,7 +20,7 @@ struct DatabaseMoveFaultTests {
         return Soak.either(few, long: all) + [(.partition, .bystander, .stopping)]
     }
 
-    @Test func noFaultDuringAMoveLosesARow() async throws {
+    @Test func faultsDuringMoveLoseNoRows() async throws {
         try await DatabaseLab.with { lab in
             let gates = "\(lab.cluster.directory)/gates"
             try await lab.cluster.form()

@@ -10,7 +10,7 @@ struct DatabaseTests {
 
     // MARK: Deploys and drains
 
-    @Test func noDeployOrDrainLosesARow() async throws {
+    @Test func deploysAndDrainsLoseNoRows() async throws {
         try await DatabaseLab.with { lab in
             try await lab.cluster.form()
             try await drainWithOnlyTheImagesVolume(lab)
@@ -91,7 +91,7 @@ struct DatabaseTests {
 
     // MARK: Disks and nodes
 
-    @Test(.requires(.loop)) func onlyAPromoteLosesRowsWhenDisksAndNodesFail() async throws {
+    @Test(.requires(.loop)) func onlyPromoteLosesRowsWhenDisksAndNodesFail() async throws {
         try await DatabaseLab.with(declaresVolume: false) { lab in
             let small = lab.cluster.nodes[0]
             let disk = "truncate -s 256M $0.img; mkfs.ext4 -q -m 0 $0.img; mkdir -m 700 $0; mount -o loop $0.img $0"

@@ -1,10 +1,10 @@
 import StellarTestKit
 import Testing
 
-/// Replicas leave lost and drained hosts, and come back: daemons, containerds and networks are real.
+/// Tests rescheduling from lost and drained nodes with real daemons, containerd and networks.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(30)))
 struct HealingOnNodesTests {
-    @Test func replicasLeaveLostAndDrainedHostsAndComeBack() async throws {
+    @Test func replicasMoveOffLostAndDrainedNodesAndBack() async throws {
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -40,7 +40,7 @@ struct HealingOnNodesTests {
             try await cluster.areAt(home, "\(third.name) is back")
             try await cluster.isWhole(["web": 3], "\(third.name) is back")
 
-            // Work on a machine.
+            // Planned maintenance.
             try await first.sctl("node", "drain", second.name)
             #expect(try await second.running().isEmpty)
             #expect(try await cluster.places(of: "web", among: [first, third]).count == 3)
@@ -55,7 +55,7 @@ struct HealingOnNodesTests {
         }
     }
 
-    @Test func whatRunsOnceStopsOnTheSmallerSideOfASplit() async throws {
+    @Test func atMostOnceServiceStopsInMinorityPartition() async throws {
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
@@ -69,14 +69,15 @@ struct HealingOnNodesTests {
 
             try await home.unplug()
             try await eventually("it runs on the larger side", within: .seconds(120), every: .milliseconds(100)) {
-                // First the others: what starts there later is not seen as running beside what has just ended here.
+                // Query the other nodes first. Otherwise a replica that stops here and then starts there could be
+                // counted twice.
                 let there = try await cluster.places(of: "letters", among: others).count
                 let here = try await cluster.places(of: "letters", among: [home]).count
                 #expect(there + here <= 1, "it runs twice")
                 return there == 1 ? true : nil
             }
             let why = try await home.sctl("why", "letters")
-            #expect(why.contains("only 1 of 3 nodes respond"), "\(why)")
+            #expect(why.contains("only 1 of 3 nodes are reachable"), "\(why)")
 
             try await home.replug()
             let places = try await cluster.runs("letters", 1, "the cable is back")
@@ -84,8 +85,32 @@ struct HealingOnNodesTests {
         }
     }
 
-    /// Both hosts stay alive in gossip. The full one has no room for a report, and is no target for the other's replica.
-    @Test func replicasLeaveHostsWithoutContainerdOrRoom() async throws {
+    @Test func reconnectedNodeTakesNoReplicasFromHealthyNodes() async throws {
+        try await StellarCluster.with(2, containerd: .each) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            let (healthy, unplugged) = (cluster.nodes[0], cluster.nodes[1])
+            try await cluster.form()
+            let app = shellApp("web", image, "sleep 1000000", #", "replicas": 2"#)
+            try await healthy.sctl("deploy", "-f", healthy.file("web.json", app))
+            let home = try await cluster.runs("web", 2, "deployed")
+
+            try await unplugged.unplug()
+            try await eventually("the healthy node runs both", within: .seconds(120), every: .milliseconds(300)) {
+                try await healthy.running().count == 2 ? true : nil
+            }
+            // The link comes up some time before the nodes find each other.
+            try await cluster.split([[healthy], [unplugged]])
+            try await unplugged.replug()
+            try await Task.sleep(for: .seconds(4))
+            #expect(try await unplugged.running().count == 1)
+            try await cluster.heal()
+            try await cluster.areAt(home, "the cable is back")
+        }
+    }
+
+    /// Both nodes stay alive in gossip. The node with the full disk cannot store its status, and must not receive the
+    /// other node's replica.
+    @Test func replicasMoveOffNodesWithoutContainerdOrDiskSpace() async throws {
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, broken, full) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -115,7 +140,7 @@ struct HealingOnNodesTests {
         }
     }
 
-    @Test func changedLabelsReplaceNoProcess() async throws {
+    @Test func labelChangeDoesNotRestartReplicas() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
             try await cluster.form()
@@ -132,7 +157,7 @@ struct HealingOnNodesTests {
 }
 
 extension StellarCluster {
-    /// Waits until the replicas run at these nodes, and nowhere else.
+    /// Waits until the replicas run on exactly these nodes.
     fileprivate func areAt(_ wanted: [(id: String, node: Node)], _ when: String) async throws {
         let wanted = wanted.map { "\($0.id) on \($0.node.name)" }
         var seen: [String] = []

@@ -64,7 +64,7 @@ struct HostNetworkTests {
         }
     }
 
-    @Test func aReusedAddressIsReachableThroughAnOldARPEntry() async throws {
+    @Test func reusedAddressIsReachableWithStaleARPEntry() async throws {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let node = cluster.nodes[0]
             let image = try await cluster.push("busybox", .busybox())
@@ -136,7 +136,7 @@ struct HostNetworkTests {
     }
 
     @Test(.requires(.caddy, .memberlist))
-    func theLastReplicasServeWithoutTheirDaemonAndFailWithTheirMachine() async throws {
+    func lastReplicasServeWithoutDaemonAndFailWhenHostIsDown() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let (first, second) = (cluster.nodes[0], cluster.nodes[1])
             let image = try await cluster.push("webapp", WebApp.image())

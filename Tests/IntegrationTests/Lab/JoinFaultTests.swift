@@ -24,8 +24,8 @@ struct JoinFaultTests {
         }
     }
 
-    /// Three times, twenty in the long form: each node of the pair gets a subnet of its own, and runs containers that reach all
-    /// others.
+    /// Two nodes join at once, three times (twenty in `make soak`). Each must get its own subnet, and its containers
+    /// must reach all others.
     @Test func simultaneousJoinersGetDifferentSubnets() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
@@ -62,7 +62,7 @@ struct JoinFaultTests {
     }
 
     /// An app is scaled at the same time.
-    @Test func aNodeJoinsWhileItsPeerLeaves() async throws {
+    @Test func nodeJoinsWhileItsPeerLeaves() async throws {
         try await StellarCluster.with(4, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second, leaving, joining) =

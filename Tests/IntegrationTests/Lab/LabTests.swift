@@ -2,11 +2,11 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// The lab of the fault tests: its hosts and containers, its faults, and its clean-up.
+/// Tests the lab that the fault tests use: its hosts, containers, fault injection and cleanup.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .redis), .timeLimit(.minutes(30)))
 struct LabTests {
     @Test(arguments: [StellarCluster.Containerd.each, .shared])
-    func everyHostRunsContainersOfItsOwn(_ containerd: StellarCluster.Containerd) async throws {
+    func eachNodeRunsItsOwnContainers(_ containerd: StellarCluster.Containerd) async throws {
         try await StellarCluster.with(2, containerd: containerd) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             for node in cluster.nodes { try await node.start() }
@@ -24,10 +24,10 @@ struct LabTests {
         }
     }
 
-    @Test func linksAreCutAndMended() async throws {
+    @Test func linksCanBeCutAndRestored() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, third) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
-            // The neighbour entries stay valid: a cut stops packets only.
+            // Cutting a link only drops packets. The neighbour entries stay valid.
             func reaches(_ from: StellarCluster.Node, _ to: StellarCluster.Node) async throws -> Bool {
                 try await from.inside("busybox", "ping", "-c", "1", "-W", "2", to.address).status == 0
             }
@@ -60,7 +60,7 @@ struct LabTests {
         }
     }
 
-    @Test func eachHostHasAClockOfItsOwn() async throws {
+    @Test func eachNodeHasItsOwnClock() async throws {
         try await StellarCluster.with(2) { cluster in
             for node in cluster.nodes { try await node.shiftClock(by: .zero) }
             func time(_ node: StellarCluster.Node) async throws -> Int {
@@ -78,9 +78,9 @@ struct LabTests {
         }
     }
 
-    /// Also behind flags of the server, which are passed through.
+    /// `--help` also works after flags that are passed through to the server.
     @Test(arguments: [[], ["--nodes", "2"], ["--overlay", "vxlan"]])
-    func theHelpStartsNothing(_ flags: [String]) async throws {
+    func helpDoesNotStartLab(_ flags: [String]) async throws {
         let directory = try TemporaryDirectory.make()
         TemporaryDirectory.remove(directory)
         let command = ["up", "--directory", directory] + flags + ["--help"]
@@ -89,8 +89,9 @@ struct LabTests {
         #expect(!FileManager.default.fileExists(atPath: directory))
     }
 
-    /// `make lab` and `make lab-clean`, without the build; also after a daemon was killed.
-    @Test func aLabStaysUpUntilItIsRemoved() async throws {
+    /// Runs the equivalent of `make lab` and `make lab-clean` without the build. Cleanup must work after a daemon was
+    /// killed.
+    @Test func labRunsUntilRemoved() async throws {
         let directory = try TemporaryDirectory.make()
         TemporaryDirectory.remove(directory)
         let names = ["--directory", directory, "--prefix", "lab\(directory.suffix(6))"]

@@ -3,10 +3,10 @@ import StellarCore
 import StellarTestKit
 import Testing
 
-/// Subnets of nodes and the routes between their containers, on real daemons and containers.
+/// Tests node subnets and cross-node container routes with real daemons and containers.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox), .timeLimit(.minutes(60)))
 struct OverlayFaultTests {
-    /// In both modes a container reaches containers of other nodes with its own address as the source, and the world with its
+    /// In both modes, traffic to other containers keeps the container's source address, and external traffic uses the
     /// host's.
     @Test(arguments: ["routes", "vxlan"])
     func containersReachEachOtherAcrossNodes(_ overlay: String) async throws {
@@ -40,8 +40,8 @@ struct OverlayFaultTests {
         }
     }
 
-    /// Containers send to each other all the time, and no packet between the nodes shows their addresses.
-    @Test func noPacketTravelsInClear() async throws {
+    /// Containers exchange traffic continuously, and no packet between the nodes may reveal their addresses.
+    @Test func containerTrafficIsAlwaysEncrypted() async throws {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.countContainerPackets()
@@ -101,7 +101,7 @@ struct OverlayFaultTests {
 
             let key = "\(second.dataDirectory)/wireguard.key"
             let before = try await ChildProcess.check("cat", [key])
-            // Used when the clock was a year ahead.
+            // Simulate a key that was used while the clock was a year ahead.
             try await ChildProcess.check("touch", ["-d", "+1 year", key])
             await second.stop()
             try await second.start()
@@ -110,7 +110,7 @@ struct OverlayFaultTests {
             }
             try await reachEachOther(cluster.nodes, "after a node got another key")
 
-            // The counter sees what is in clear.
+            // Verify that the counter does detect unencrypted packets.
             _ = try await first.inside("ip", "route", "add", "172.30.0.0/16", "via", second.address)
             _ = try await first.inside("busybox", "ping", "-c", "1", "-W", "1", "172.30.0.1")
             #expect(try await cluster.containerPackets() > 0)
@@ -121,7 +121,8 @@ struct OverlayFaultTests {
         }
     }
 
-    /// A neighbour sends with an address of a node's subnet, beside the tunnel. The response would come through the tunnel.
+    /// A neighbour bypasses the tunnel and spoofs an address in a node's subnet. Any response would come back through
+    /// the tunnel.
     private func sendsNothingInClear(_ from: StellarCluster.Node, to: StellarCluster.Node) async throws {
         func gateway(_ node: StellarCluster.Node) async throws -> String {
             "\(try #require(IPv4Subnet(try await node.ownSubnet())?.gateway))"
@@ -136,7 +137,7 @@ struct OverlayFaultTests {
         #expect(try await from.inside(ping).status == 1)
     }
 
-    /// The other nodes remove everything of a forgotten node, and have it again when the node comes back.
+    /// Checks that the other nodes remove all state for a forgotten node, and restore it when the node rejoins.
     private func isForgottenAndBack(_ forgotten: StellarCluster.Node, in cluster: StellarCluster) async throws {
         let first = cluster.nodes[0]
         try await cluster.haveRoutes()
@@ -156,7 +157,8 @@ struct OverlayFaultTests {
         try await eventually("the leftovers are as before") { try await first.leftovers() == before ? true : nil }
     }
 
-    /// A stopped daemon leaves bridge, rules and routes on purpose; the commands of `Docs/Networking.md` remove them.
+    /// A stopped daemon deliberately leaves its bridge, rules and routes. The commands in `Docs/Concepts/Networking.md`
+    /// remove them.
     private func isRemoved(_ node: StellarCluster.Node) async throws {
         let before = try await node.leftovers()
         #expect(await node.stop() == 0)
@@ -174,7 +176,8 @@ struct OverlayFaultTests {
         #expect(!links.contains("stellar0"), "\(links)")
     }
 
-    /// A pulled cable and a dead daemon change no route; a forget removes it. The daemon restores a flushed firewall.
+    /// Routes survive a lost link and a dead daemon, and are removed when the node is forgotten. The daemon also
+    /// restores flushed firewall rules.
     @Test func routesStayUntilANodeIsForgotten() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
@@ -193,7 +196,7 @@ struct OverlayFaultTests {
             try await second.replug()
             try await first.sees([(second, "alive")])
             #expect(try await installed() == [true, true])
-            // A node that comes back with another address is reached there.
+            // A node that returns with a new address is reachable at that address.
             try await third.move(to: "10.77.0.77")
             try await third.start()
             try await eventually("the route leads to the new address") {
@@ -221,12 +224,13 @@ struct OverlayFaultTests {
         }
     }
 
-    /// Two nodes that do not know each other take the same subnet. When they meet, one keeps it, and the other's containers move.
-    @Test func aSubnetConflictEndsWithDifferentSubnets() async throws {
+    /// Two unconnected nodes claim the same subnet. When they connect, one keeps it, and the other moves its containers
+    /// to a new one.
+    @Test func subnetConflictIsResolved() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             for node in cluster.nodes {
-                // Two secured clusters never meet.
+                // Use --insecure, because two secured clusters cannot merge.
                 node.flags = ["--insecure"]
                 try await node.start()
                 try await node.holdsASubnet()
@@ -256,9 +260,10 @@ struct OverlayFaultTests {
         }
     }
 
-    /// Nodes that join on the two sides of a split take one subnet. After the split the younger claim yields: the containers of that
-    /// node move, and their names follow. The other containers are not touched, and each address exists once.
-    @Test func theYoungerClaimYieldsAfterASplit() async throws {
+    /// Nodes that join on opposite sides of a partition claim the same subnet. After the partition heals, the newer
+    /// claim loses, and that node's containers get new addresses and DNS records. Other containers are unaffected, and
+    /// no address is duplicated.
+    @Test func newerSubnetClaimLosesAfterPartition() async throws {
         try await StellarCluster.with(4, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             let (first, second, older, younger) =
@@ -362,7 +367,7 @@ extension StellarCluster.Node {
         return try JSONDecoder().decode(ListedNetwork.self, from: Data(text.utf8))
     }
 
-    /// The subnet that containers can start in; empty without one.
+    /// The node's usable subnet, or an empty string if it has none.
     fileprivate func ownSubnet() async throws -> String {
         let network = try await network()
         guard network.waiting == nil else { return "" }
@@ -382,8 +387,8 @@ extension StellarCluster.Node {
         try await sctl("apps", "create", "-f", try file("app.json", app))
     }
 
-    /// Whether a ping of this node's container arrives at the other's with its own address; the receiver drops pings from any other
-    /// address.
+    /// Whether a ping from this node's container reaches the other node's container without NAT. The receiver drops
+    /// pings from any other source address.
     fileprivate func reaches(_ other: StellarCluster.Node) async throws -> Bool {
         func address(_ node: StellarCluster.Node) async throws -> String {
             let shown = try await node.exec("\(node.name).main.0", "ip", "-4", "-o", "address", "show", "dev", "eth0")

@@ -45,6 +45,28 @@ struct ShopImages {
         return try await Self.image(layers: [python, files], dockerfile: try #require(sources["Dockerfile"]))
     }
 
+    /// nginx with the paths of the official image, serving a default page on port 80.
+    func plainNginx() async throws -> ImageBuilder {
+        let files = [
+            "etc/nginx/nginx.conf":
+                "user root; pid /tmp/nginx.pid; events {} http { access_log /dev/stdout; include conf.d/*.conf; }",
+            "etc/nginx/conf.d/default.conf": "server { listen 80; root /usr/share/nginx/html; }",
+            "usr/share/nginx/html/index.html": "<h1>Welcome to nginx!</h1>\n",
+            "etc/passwd": "root:x:0:0::/root:/bin/sh\n",
+            "etc/group": "root:x:0:\n",
+        ].map { ImageBuilder.Entry($0, .text($1), mode: 0o644) }
+        let dockerfile = #"CMD ["/usr/sbin/nginx", "-g", "daemon off;"]"#
+        return try await Self.image(
+            layers: [nginx, files + [.init("var/lib/nginx", .directory)]],
+            dockerfile: dockerfile
+        )
+    }
+
+    /// Python with gunicorn, Flask and psycopg2, as a base image for builds.
+    func plainPython() async throws -> ImageBuilder {
+        try await Self.image(layers: [python, [.init("usr/bin/python", .link(to: "python3"))]], dockerfile: "")
+    }
+
     /// Applies the Dockerfile's settings. `layers` replaces its `FROM`, `RUN` and `COPY` instructions.
     private static func image(layers: [[ImageBuilder.Entry]], dockerfile: String) async throws -> ImageBuilder {
         var builder = try await ImageBuilder.busybox(further: layers)

@@ -2,7 +2,7 @@ import StellarTestKit
 import Testing
 
 extension ShopTests {
-    @Test func theComposeFileDeploysUnchanged() async throws {
+    @Test func composeFileDeploysUnchanged() async throws {
         try await ShopLab.with { lab in
             let nodes = lab.cluster.nodes
             // The lab's registry is the nodes' mirror of docker.io. TAG comes from the example's .env file.

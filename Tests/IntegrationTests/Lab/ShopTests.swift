@@ -9,7 +9,7 @@ import Testing
 )
 struct ShopTests {
     /// The steps share one cluster, and the scheduled job runs during all of them.
-    @Test func theExitStatusOfADeploySaysWhetherTheAppIsServing() async throws {
+    @Test func deployExitStatusReflectsWhetherAppIsServing() async throws {
         try await ShopLab.with { lab in
             try await firstDeployServes(lab)
             try await firstDeployThatIsNeverHealthyFails(lab)

@@ -138,8 +138,8 @@ extension StellarCluster {
         }
     }
 
-    /// Waits until all nodes have these apps: each replica runs once, at an address of its own; all nodes list the same and resolve
-    /// all names; containers reach each other across nodes.
+    /// Waits until the cluster has converged on these apps: each replica runs once with a unique address, all nodes
+    /// list the same apps and resolve all DNS names, and containers reach each other across nodes.
     ///
     /// - Parameter apps: the number of replicas of each app; 0 for a deleted one.
     func isWhole(_ apps: [String: Int], _ when: String) async throws {
@@ -166,7 +166,7 @@ extension StellarCluster {
         #expect(Set(addresses.values).count == addresses.count, "\(when): an address twice: \(addresses)")
     }
 
-    /// Creates and deletes an app of two replicas for each node, so that every host has the image, which stays. Returns the leftovers
+    /// Pulls the image on every node by creating and deleting an app with two replicas per node. Returns the leftovers
     /// of all hosts.
     func warm(_ image: String) async throws -> [String] {
         try await haveRoutes()
@@ -175,7 +175,7 @@ extension StellarCluster {
         #expect(Set(places.map(\.node.name)).count == nodes.count, "\(places.map { ($0.id, $0.node.name) })")
         try await nodes[0].sctl("apps", "delete", "warm")
         try await runs("warm", 0)
-        // The links of network namespaces disappear a moment after them.
+        // A network namespace's links disappear shortly after the namespace does.
         return try await eventually("the leftovers stay the same") {
             let first = try await leftovers()
             try await Task.sleep(for: .seconds(1))

@@ -2,7 +2,7 @@ import FoundationEssentials
 import StellarTestKit
 import Testing
 
-/// Writes of the replicated store without containers: TXT records of people.
+/// Helpers that write to the replicated store without containers, using custom TXT records.
 extension StellarCluster.Node {
     /// Writes a record, or deletes it if the value is nil. The write must be acknowledged.
     func write(_ name: String, _ value: String?) async throws {
@@ -38,7 +38,8 @@ extension StellarCluster.Node {
 }
 
 extension StellarCluster {
-    /// Waits until all nodes have the same records, and each name has one of its values; nil is no record. Returns the records.
+    /// Waits until all nodes have the same records and each name has one of its allowed values (nil for no record).
+    /// Returns the records.
     @discardableResult
     func agree(
         on wanted: [String: Set<String?>],

@@ -7,11 +7,12 @@ import StellarStore
 import StellarTestKit
 import Testing
 
-/// Acknowledged writes stay, and reach all nodes, during faults of real daemons. Splits and loose cables are in
-/// ``AppNetworkFaultTests``; `Tests/SimulationTests` has many more schedules.
+/// Acknowledged writes must persist and reach all nodes despite faults. ``AppNetworkFaultTests`` covers partitions and
+/// flapping links, and `Tests/SimulationTests` covers many more schedules.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(180)))
 struct StoreFaultTests {
-    /// One clock is an hour ahead, one an hour behind. A write of a node that has seen another write wins over it.
+    /// One clock is an hour ahead and one an hour behind. A write must win over any write that its node had already
+    /// seen.
     @Test func laterWritesWinDespiteWrongClocks() async throws {
         try await StellarCluster.with(3) { cluster in
             let (right, fast, slow) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -37,21 +38,22 @@ struct StoreFaultTests {
         }
     }
 
-    /// A clock was 800 days ahead for a moment, and one is two seconds wrong: of two writes on two sides of a split the later one
-    /// wins all the same, and none is set aside.
-    @Test func theLaterWriteWinsAfterAClockWasFarAhead() async throws {
+    /// One clock was briefly 800 days ahead, and another is off by two seconds. Of two writes on opposite sides of a
+    /// partition, the later one must still win, and neither may be set aside.
+    @Test func laterWriteWinsAfterClockJumpsFarAhead() async throws {
         try await StellarCluster.with(3) { cluster in
             let nodes = cluster.nodes
-            // Its clock can be changed later.
+            // Start with a shiftable clock, so that it can be changed later.
             try await nodes[2].shiftClock(by: .zero)
             try await cluster.form()
-            // It claims one when it knows another clock. Until then it follows its own, as a node that is alone does.
+            // The node claims a subnet only after it has seen a peer's clock. Until then it trusts its own clock, as a
+            // single node does.
             try await eventually("it has a subnet") { nodes[2].logs("claimed a subnet") ? true : nil }
             try await nodes[2].shiftClock(by: .seconds(800 * 86_400))
             try await nodes[2].write("key", "from the future")
             try await cluster.agree(on: ["key": ["from the future"]])
             try await nodes[2].shiftClock(by: .seconds(2))
-            // A stamp can be ten seconds ahead of the other clocks.
+            // A timestamp can be ten seconds ahead of the other clocks.
             try await Task.sleep(for: .seconds(15))
             try await cluster.split([[nodes[0]], [nodes[1], nodes[2]]])
             for number in 0..<5 { try await nodes[0].write("key", "\(number)") }
@@ -64,7 +66,7 @@ struct StoreFaultTests {
         }
     }
 
-    @Test func aNodeWithAnOldDiskCatchesUpAndItsWritesSpread() async throws {
+    @Test func nodeWithRestoredDiskCatchesUpAndReplicatesWrites() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form()
             let (first, old) = (cluster.nodes[0], cluster.nodes[2])
@@ -84,9 +86,9 @@ struct StoreFaultTests {
             old.kill()
             try await old.restoreDisk(saved)
             try await old.start()
-            // It gets its lost writes from the others.
+            // The node recovers its lost writes from its peers.
             try await cluster.agree(on: wanted)
-            // The others take its new writes, whose stamps may be older than the lost ones.
+            // The peers accept its new writes, even if their timestamps are older than those of the lost writes.
             for number in 0..<20 {
                 try await old.write("new-\(number)", "after the return")
                 wanted["new-\(number)"] = ["after the return"]
@@ -96,7 +98,7 @@ struct StoreFaultTests {
     }
 
     /// A node loses its disk and starts with an empty one, under its old name.
-    @Test func aNewMachineReplacesALostOneUnderItsName() async throws {
+    @Test func replacementNodeReusesLostNodeName() async throws {
         try await StellarCluster.with(2) { cluster in
             try await cluster.form()
             let (first, replaced) = (cluster.nodes[0], cluster.nodes[1])
@@ -121,7 +123,7 @@ struct StoreFaultTests {
         }
     }
 
-    @Test func aFullDiskAffectsOnlyItsNode() async throws {
+    @Test func fullDiskAffectsOnlyItsNode() async throws {
         try await StellarCluster.with(3) { cluster in
             let (first, second, full) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
             try await MemoryDisk.with(at: full.dataDirectory, kibibytes: 4096) { disk in
@@ -152,7 +154,8 @@ struct StoreFaultTests {
         }
     }
 
-    /// As many keys as a large cluster has, in a copy that just fits a message: restored, joined, and restored elsewhere.
+    /// Uses a backup with as many keys as a large cluster has, which just fits in one message. The keys must reach a
+    /// joining node and a new cluster.
     @Test func twentyThousandKeysReachANewNodeAndANewCluster() async throws {
         let keys = (0..<20_000).map { "key-\($0)" }
         let written = keys.map {
@@ -201,7 +204,7 @@ struct StoreFaultTests {
                     try await Task.sleep(for: instant)
                     victim.kill()
                 }()
-                // Each name belongs to one node: all nodes must have the last value that it acknowledged.
+                // Each name is written by only one node, so all nodes must have the last value that it acknowledged.
                 for number in 0..<6 {
                     for node in cluster.nodes {
                         let name = "\(node.name)-\(number)"
@@ -220,7 +223,7 @@ struct StoreFaultTests {
 }
 
 extension StellarCluster.Node {
-    /// Runs `body` with the service for keys of clients' own.
+    /// Runs `body` with a client for the Datastore service.
     func datastore<R: Sendable>(
         _ body: @Sendable (StellarClient.Datastore) async throws -> R
     ) async throws -> R {

@@ -3,10 +3,10 @@ import Glibc
 import StellarTestKit
 import Testing
 
-/// Nodes that do not exist, and a node that hangs.
+/// Tests forged nodes and a node that hangs.
 @Suite(.requires(.root, .netns, .containerd, .cni, .registry, .busybox, .grpcio), .timeLimit(.minutes(10)))
 struct StrangerFaultTests {
-    /// Sends alive messages (memberlist's type 4, in MessagePack) of nodes at ports of this host, where nothing responds.
+    /// Sends alive messages (memberlist type 4, in MessagePack) for fake nodes at unused ports of this host.
     private static let inventor = """
         import socket, sys, time
         target, own, count = sys.argv[1:]
@@ -24,7 +24,7 @@ struct StrangerFaultTests {
                 print(len(witness.recv(2000)) > 0)
         """
 
-    @Test func inventedNodesAreNeitherListedNorKept() async throws {
+    @Test func forgedNodesAreNotListedOrRetained() async throws {
         try await StellarCluster.with(3) { cluster in
             try await cluster.form(["--insecure"])
             let (first, second, killed) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
@@ -54,8 +54,8 @@ struct StrangerFaultTests {
         }
     }
 
-    /// Only the long form checks the time, as only that has the machine for itself.
-    @Test func aNodeThatHangsDelaysNoCommandForLong() async throws {
+    /// Only `make soak` checks the duration, because only then does the test have the machine to itself.
+    @Test func hungNodeDelaysCommandsOnlyBriefly() async throws {
         try await StellarCluster.with(2, containerd: .shared) { cluster in
             let image = try await cluster.push("busybox", .busybox())
             try await cluster.form()
@@ -70,7 +70,7 @@ struct StrangerFaultTests {
                 hanging.daemon?.signal(SIGSTOP)
                 defer { hanging.daemon?.signal(SIGCONT) }
                 let time = try await ContinuousClock().measure(command)
-                // Five seconds for the node, and one for the work.
+                // Allow five seconds for the hung node, and one for the command itself.
                 #expect(Soak.minutes == nil || time < .seconds(6))
             }
         }
@@ -78,7 +78,7 @@ struct StrangerFaultTests {
 }
 
 extension BackgroundProcess {
-    /// Its memory: `VmRSS` now, `VmHWM` at its highest (proc_pid_status(5)).
+    /// Reads a memory figure of the process: `VmRSS` for current use, `VmHWM` for the peak (proc_pid_status(5)).
     func kilobytes(_ name: String) throws -> Int {
         let status = try String(contentsOf: URL(filePath: "/proc/\(pid)/status"), encoding: .utf8)
         let line = try #require(status.split(separator: "\n").first { $0.hasPrefix("\(name):") })

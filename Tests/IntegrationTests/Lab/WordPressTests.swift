@@ -8,7 +8,7 @@ import Testing
     .timeLimit(.minutes(20))
 )
 struct WordPressTests {
-    @Test func theComposeFileDeploysUnchanged() async throws {
+    @Test func composeFileDeploysUnchanged() async throws {
         try #require(WordPressImages.packages != nil, "run scripts/wordpress-packages.sh, and set STELLAR_WORDPRESS")
         try await StellarCluster.with(3, containerd: .each) { cluster in
             let nodes = cluster.nodes

@@ -60,7 +60,8 @@ func echo(socket *websocket.Conn) (answer string, err error) {
 	return
 }
 
-// A proxy that buffers makes it wait for ever: the events have no end, and the upload waits until its start has arrived.
+// streams hangs if the proxy buffers: the event stream is endless, and the upload waits until its first part has
+// arrived.
 func streams(host, size string) {
 	web, site := client(false, true), "https://"+host
 	fmt.Println(must(echo(openSocket(host))))
@@ -119,7 +120,8 @@ func post(web *http.Client, host string, turn int) (string, error) {
 	return received, err
 }
 
-// Its last line has the requests, those that failed, the websockets that closed, and p99 in microseconds.
+// load's last output line has the number of requests, failures and closed websockets, and the p99 latency in
+// microseconds.
 func load(host, other, pause string) {
 	running, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	var (
@@ -160,7 +162,7 @@ func load(host, other, pause string) {
 	fmt.Println(len(times), failed, closed, times[len(times)*99/100])
 }
 
-// The dialer of Go would try the other addresses of a name; many clients do not.
+// Go's dialer would try a name's other addresses, but many clients do not.
 func resolve(place string) {
 	name, port, _ := strings.Cut(place, ":")
 	web := &http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}

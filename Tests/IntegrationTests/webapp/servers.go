@@ -20,7 +20,7 @@ import (
 	"golang.org/x/net/websocket"
 )
 
-// SIGTERM ends it at once, so it drops every request that a proxy still sends.
+// serve exits immediately on SIGTERM, so it drops any request that a proxy still sends.
 func serve(port string) {
 	var uploads, closed atomic.Int64
 	http.HandleFunc("/", func(out http.ResponseWriter, request *http.Request) {
@@ -60,7 +60,7 @@ func serve(port string) {
 	log.Fatal(http.ListenAndServe(":"+port, h2c.NewHandler(http.DefaultServeMux, &http2.Server{})))
 }
 
-// The refusal is that of RFC 8555, section 6.6.
+// limit rejects orders with the rate limit error of RFC 8555, section 6.6.
 func limit(address, authority, certificate, key, file string) {
 	proxy := httputil.NewSingleHostReverseProxy(must(url.Parse(authority)))
 	proxy.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}

@@ -41,9 +41,9 @@ struct ArgumentErrorTests {
         Case(arguments: ["apps", "list", "--addr"], message: "Missing value for '--addr <address>'"),
         Case(
             arguments: ["--addr", "", "apps", "list"],
-            message: "--addr : not an address; give HOST:PORT, unix:///PATH or ssh://USER@HOST"
+            message: "--addr: invalid address \"\": use HOST:PORT, unix:///PATH or ssh://USER@HOST"
         ),
-        Case(arguments: ["--key", "k", "apps", "list"], message: "--key needs the certificate it belongs to"),
+        Case(arguments: ["--key", "k", "apps", "list"], message: "--key requires --cert"),
         Case(arguments: ["images", "pull"], message: "you must specify an image"),
         Case(arguments: ["completion", "tcsh"], message: "The value 'tcsh' is invalid"),
         Case(
@@ -53,7 +53,7 @@ struct ArgumentErrorTests {
         ),
     ]
 
-    @Test("One line that names the fault", arguments: cases)
+    @Test("A usage error is one line that names the problem", arguments: cases)
     func message(_ example: Case) async {
         let transcript = Transcript()
         let status = await SctlMain.run(arguments: example.arguments, console: transcript.console)
@@ -64,7 +64,10 @@ struct ArgumentErrorTests {
         #expect(transcript.error.split(separator: "\n").count == 1)
     }
 
-    @Test("An unknown command is exit 3", arguments: [["bogus"], ["apps", "bogus"], ["-a", "h:1", "node", "bogus"]])
+    @Test(
+        "An unknown command exits with 3",
+        arguments: [["bogus"], ["apps", "bogus"], ["-a", "h:1", "node", "bogus"]]
+    )
     func unknownCommand(_ arguments: [String]) async {
         let transcript = Transcript()
         let status = await SctlMain.run(arguments: arguments, console: transcript.console)

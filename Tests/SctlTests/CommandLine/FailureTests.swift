@@ -5,7 +5,7 @@ import Testing
 
 @Suite("Errors as they are printed")
 struct FailureTests {
-    @Test("An error of the daemon is printed without a wrapper")
+    @Test("A daemon error is printed without the RPC prefix")
     func remote() {
         let failure = Failure(RPCError(.notFound, "application x not found"))
         #expect(failure.text == "Error: application x not found")

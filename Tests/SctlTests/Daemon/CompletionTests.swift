@@ -46,7 +46,7 @@ struct CompletionTests {
 
     @Test("fish", .enabled(if: Self.has("fish")), arguments: lines)
     func fish(_ line: String, _ offered: [String], _ absent: [String]) async throws {
-        // In a file: an argument has at most 128 KiB.
+        // The script goes in a file, because an argument can have at most 128 KiB.
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write(await script("fish").utf8, to: "\(directory)/sctl.fish")
             let call = "source $argv[1]; complete -C $argv[2] | string split -f1 \\t"
@@ -58,7 +58,7 @@ struct CompletionTests {
         }
     }
 
-    @Test("zsh takes the script", .enabled(if: Self.has("zsh")))
+    @Test("The zsh script is syntactically valid", .enabled(if: Self.has("zsh")))
     func zsh() async throws {
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write(await script("zsh").utf8, to: "\(directory)/sctl.zsh")

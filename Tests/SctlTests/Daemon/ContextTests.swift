@@ -7,7 +7,7 @@ import Testing
 
 @testable import StellarCLI
 
-/// Clusters that this machine knows by name, and those that it reaches through ssh.
+/// Tests saved contexts and SSH connections.
 @Suite(.timeLimit(.minutes(5)))
 struct ContextTests {
     @Test(arguments: [
@@ -20,11 +20,11 @@ struct ContextTests {
         #expect(host.destination == destination && host.port == port && host.socket == socket)
     }
 
-    /// ssh would take the first for an option, which can run a program here.
+    /// ssh would parse the first address as an option, which could run a local command.
     @Test(arguments: ["ssh://-oProxyCommand=x", "ssh://", "ssh://a b", "ssh://h:99999", "root@h"])
     func noHosts(text: String) { #expect(SSHHost(text) == nil) }
 
-    /// Runs lines of a shell in which `$0` is sctl and `$1` the address of a daemon, with a home of their own.
+    /// Runs a shell script with a temporary home directory. `$0` is sctl, and `$1` is a daemon's address.
     private func shell(_ lines: String) async throws -> ChildProcess.Result {
         var result: ChildProcess.Result?
         try await ScriptedDaemon.with { daemon in
@@ -41,7 +41,7 @@ struct ContextTests {
         return try #require(result)
     }
 
-    @Test func aContextIsUsedUntilAnotherOneIs() async throws {
+    @Test func currentContextPersistsUntilSwitched() async throws {
         let result = try await shell(
             """
             $0 context add here $1 && $0 context add far far.invalid:9000 && $0 context use here && $0 apps list
@@ -69,7 +69,7 @@ struct ContextTests {
         #expect(rows == [["a", "*", "other.invalid:1"], ["a.new", "new.invalid:1"], ["default", "old.invalid:1"]])
     }
 
-    @Test(.requires(.root, .sshd)) func aDaemonIsReachedThroughSSH() async throws {
+    @Test(.requires(.root, .sshd)) func connectsToDaemonOverSSH() async throws {
         let port = try LoopbackPort.free()
         let result = try await shell(
             #"""

@@ -19,7 +19,7 @@ struct CreateTests {
         return progress
     }
 
-    @Test("Silent on stdout, a line per change on stderr")
+    @Test("Plain progress prints a line per change on stderr, and nothing on stdout")
     func plain() async throws {
         try await ScriptedDaemon.with { daemon in
             [
@@ -51,7 +51,7 @@ struct CreateTests {
         }
     }
 
-    @Test("Without progress, what is left to be done later is said all the same")
+    @Test("Waiting replicas are reported even with --progress none")
     func waiting() async throws {
         try await ScriptedDaemon.with { daemon in
             [
@@ -119,7 +119,7 @@ struct CreateTests {
         }
     }
 
-    @Test("A daemon of the original without CreateStream gets Create")
+    @Test("Falls back to Create if the daemon has no CreateStream")
     func original() async throws {
         try await ScriptedDaemon.with { daemon in
             [daemon.accepts(StellarMethods.Application.create, ApplicationCreateRequest.self)]
@@ -133,7 +133,7 @@ struct CreateTests {
         }
     }
 
-    @Test("A pull shows its layers and its end")
+    @Test("A pull shows each layer and the result")
     func pull() async throws {
         try await ScriptedDaemon.with { daemon in
             [

@@ -8,7 +8,7 @@ import Testing
 
 @testable import StellarCLI
 
-/// The built program, as scripts use it.
+/// Tests the built sctl binary the way scripts use it.
 @Suite("The program", .timeLimit(.minutes(10)))
 struct ProcessTests {
     private let program = BuiltProduct.path("sctl")
@@ -29,7 +29,7 @@ struct ProcessTests {
         #expect(result.errors.isEmpty == (status == .ok))
     }
 
-    @Test("STELLAR_ADDR names the daemon, --addr wins")
+    @Test("--addr overrides STELLAR_ADDR")
     func environment() async throws {
         let environment = ["STELLAR_ADDR": "unix:///from-environment"]
         let first = try await ChildProcess.run(program, ["apps", "list"], environment: environment)
@@ -42,7 +42,7 @@ struct ProcessTests {
         #expect(second.errors.contains("/from-flag"))
     }
 
-    /// Runs a line of a shell in which `$0` is sctl.
+    /// Runs a shell command in which `$0` is sctl.
     private func shell(_ line: String, _ shell: String = "bash") async throws -> ChildProcess.Result {
         try await ChildProcess.run(shell, ["-c", line, program])
     }
@@ -51,10 +51,10 @@ struct ProcessTests {
     func unwritable(_ redirection: String) async throws {
         let result = try await shell("\"$0\" version --client \(redirection)")
         #expect(result.status == SctlExit.failure.rawValue)
-        #expect(result.errors.contains("the result cannot be written: "), "\(result.errors)")
+        #expect(result.errors.contains("cannot write to stdout: "), "\(result.errors)")
     }
 
-    @Test("A closed reader is no failure", arguments: ["--help", "completion bash"])
+    @Test("A closed pipe is not an error", arguments: ["--help", "completion bash"])
     func readerGone(_ arguments: String) async throws {
         let result = try await shell("\"$0\" \(arguments) | true; echo ${PIPESTATUS[0]}")
         #expect(result.output == "0\n")
@@ -67,7 +67,7 @@ struct ProcessTests {
         #expect(result.status == SctlExit.unavailable.rawValue)
     }
 
-    @Test("Ctrl-C in the middle of a create explains what happens to it", arguments: [SIGINT, SIGTERM])
+    @Test("Ctrl-C during a deploy explains that it continues", arguments: [SIGINT, SIGTERM])
     func interrupted(_ signal: Int32) async throws {
         let file = #"{"name": "example", "services": [{"name": "web", "image": "docker.io/library/nginx:1"}]}"#
         try await ScriptedDaemon.with { daemon in
@@ -96,8 +96,8 @@ struct ProcessTests {
                 #expect(status == 128 + signal)
                 #expect(
                     try said().hasSuffix(
-                        "no longer watching; the daemon continues (see: sctl why, sctl events)\n"
-                            + "to watch or stop a rollout: sctl apps rollout status|pause|undo APP\n"
+                        "interrupted; the operation continues on the cluster (see: sctl why, sctl events)\n"
+                            + "to manage a rolling update: sctl apps rollout status|pause|undo APP\n"
                     )
                 )
             }

@@ -5,7 +5,7 @@ import StellarTestKit
 import SwiftProtobuf
 import Synchronization
 
-/// A real server on a unix socket whose services answer what a test wrote down, and remember what they were asked.
+/// A real server on a Unix socket that sends scripted responses and records its requests.
 final class ScriptedDaemon: Sendable {
     private let received = Mutex<[String]>([])
 
@@ -55,7 +55,7 @@ final class ScriptedDaemon: Sendable {
         )
     }
 
-    /// Serves the methods while `body` runs; gives it the address as `--addr` takes it.
+    /// Serves the methods while `body` runs, and passes it the address in `--addr` format.
     static func with(
         _ script: (ScriptedDaemon) -> [(RPCMethod, RPCMethodHandler)],
         _ body: (String, ScriptedDaemon) async throws -> Void

@@ -76,7 +76,7 @@ struct VerbTests {
         }
     }
 
-    @Test("A call to a daemon that never responds ends")
+    @Test("A call times out if the daemon never responds")
     func deadline() async throws {
         try await ScriptedDaemon.with { daemon in
             [
@@ -99,7 +99,7 @@ struct VerbTests {
         }
     }
 
-    @Test("Lists of the daemon as tables and JSON")
+    @Test("List commands print tables and JSON")
     func lists() async throws {
         try await ScriptedDaemon.with { daemon in
             [
@@ -163,7 +163,7 @@ struct VerbTests {
         }
     }
 
-    @Test("An error response: the original's words, and its own exit code")
+    @Test("A daemon error keeps the original wording and sets the exit code")
     func remoteError() async throws {
         try await ScriptedDaemon.with { daemon in
             [
@@ -190,7 +190,7 @@ struct VerbTests {
         }
     }
 
-    @Test("A daemon that does not run is reported at once, with its address and the fix")
+    @Test("An unreachable daemon is reported immediately, with its address and a fix")
     func unreachable() async {
         let transcript = Transcript()
         #expect(await transcript.sctl("-a", "unix:///nowhere/s", "cluster", "nodes") == .unavailable)

@@ -19,7 +19,7 @@ struct JSONMessageTests {
         }
     }
 
-    @Test("Members keep their order; empty texts and what is not there are left out, numbers and lists never")
+    @Test("Members keep their order, and only empty strings and missing values are omitted")
     func members() {
         #expect(
             Sample().jsonText(indent: 1) == #"""
@@ -43,7 +43,7 @@ struct JSONMessageTests {
         )
     }
 
-    @Test("A container: protocols as text, labels as an object, lists also where they are empty")
+    @Test("A container has protocol names, labels as an object, and empty lists")
     func container() {
         let service = RuntimeService.with {
             ($0.name, $0.labels) = ("shop.web.0", ["tier=front", "plain", "a=b=c"])

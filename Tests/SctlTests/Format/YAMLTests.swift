@@ -4,7 +4,7 @@ import Testing
 @testable import StellarCLI
 
 struct YAMLTests {
-    @Test func textIsInQuotesWhereItCouldBeSomethingElse() throws {
+    @Test func quotesAmbiguousStrings() throws {
         let json = #"""
             {"name": "shop", "empty": [], "none": {}, "flag": true, "count": 3, "word": "no", "number": "12",
              "text": "a: b\n", "list": [{"a": 1, "b": [2, 3]}, ["x"], "z"]}

@@ -44,7 +44,7 @@ struct ProgressFrameTests {
         }
     }
 
-    @Test("A low terminal drops finished rows and shows their number", arguments: 2...12)
+    @Test("A short terminal hides finished rows and shows their count", arguments: 2...12)
     func low(_ rows: Int) {
         var model = model()
         for number in 0..<20 {

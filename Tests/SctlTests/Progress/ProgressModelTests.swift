@@ -45,7 +45,7 @@ struct ProgressModelTests {
         )
     }
 
-    @Test("Each node has a download of its own, so that no bar jumps back")
+    @Test("Downloads are tracked per node, so progress never goes backwards")
     func nodesApart() {
         var model = ProgressModel()
         _ = model.apply(pull("l", "downloading", 900, 1000))
@@ -64,7 +64,7 @@ struct ProgressModelTests {
         #expect(model.hasFailed)
     }
 
-    @Test("A daemon that sends without end does not fill the memory")
+    @Test("Endless progress events use bounded memory")
     func bounded() {
         var model = ProgressModel()
         for number in 0..<(ProgressModel.limit + 50) {

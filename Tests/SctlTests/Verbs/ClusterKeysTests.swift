@@ -75,7 +75,7 @@ struct ClusterKeysTests {
     @Test(
         "An invalid key is refused by sctl, and not shown",
         arguments: [
-            ("c2hvcnQ=", "5 bytes, and a key has 16, 24 or 32"),
+            ("c2hvcnQ=", "5 bytes, but must have 16, 24 or 32"),
             ("not a key!", "neither base64 nor hexadecimal"),
             ("0011223344556677", "this is a fingerprint"),
         ]
@@ -109,7 +109,7 @@ struct ClusterKeysTests {
                             .with { $0.node = "a" },
                             .with {
                                 $0.node = "b"
-                                $0.error = "it is dead, so it was not called"
+                                $0.error = "skipped because the node is down"
                             },
                         ]
                     }
@@ -119,8 +119,8 @@ struct ClusterKeysTests {
             let transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "cluster", "keys", "use", "00AABBCCDDEEFF11") == .unavailable)
             #expect(transcript.out == "00aabbccddeeff11 in use on 1 node\n")
-            #expect(transcript.error.contains("b: it is dead, so it was not called"), "\(transcript.error)")
-            #expect(transcript.error.contains("1 of 2 nodes only"), "\(transcript.error)")
+            #expect(transcript.error.contains("b: skipped because the node is down"), "\(transcript.error)")
+            #expect(transcript.error.contains("on only 1 of 2 nodes"), "\(transcript.error)")
         }
     }
 }

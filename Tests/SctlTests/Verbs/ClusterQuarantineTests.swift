@@ -41,7 +41,7 @@ struct ClusterQuarantineTests {
                         $0.nodes = [
                             .with {
                                 $0.node = "d"
-                                $0.error = "it is dead, so it was not called"
+                                $0.error = "skipped because the node is down"
                             }
                         ]
                     }
@@ -51,7 +51,7 @@ struct ClusterQuarantineTests {
             let transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "cluster", "quarantine", "list", "-o", "json") == .ok)
             #expect(transcript.out.contains(#""id": "c/18f3""#) && transcript.out.contains(#""deletes": true"#))
-            #expect(transcript.error.contains("d: it is dead, so it was not called"))
+            #expect(transcript.error.contains("d: skipped because the node is down"))
         }
     }
 
@@ -69,7 +69,7 @@ struct ClusterQuarantineTests {
                         $0.nodes.append(
                             .with {
                                 $0.node = "d"
-                                $0.error = "it is dead, so it was not called"
+                                $0.error = "skipped because the node is down"
                             }
                         )
                     }
@@ -82,7 +82,7 @@ struct ClusterQuarantineTests {
             let dropped = Transcript()
             let status = await dropped.sctl("-a", address, "cluster", "quarantine", "drop", "shop", "z/69e0")
             #expect(status == .unavailable)
-            #expect(dropped.error.contains("d: it is dead, so it was not called"))
+            #expect(dropped.error.contains("d: skipped because the node is down"))
             #expect(dropped.error.contains("shop, x dropped on 1 of 2 nodes only"))
         }
     }

@@ -114,7 +114,7 @@ struct ClusterTests {
         #expect(nodes[1].health.jsonText().contains(#""problems": []"#))
     }
 
-    @Test("Invalid data of a node does not crash sctl")
+    @Test("Invalid data from a node does not crash sctl")
     func nonsense() {
         var nodes = Self.nodes
         nodes[0].health.cpus = .max

@@ -5,7 +5,7 @@ import Testing
 @testable import StellarCLI
 
 struct CopyTests {
-    @Test func aNameBeforeAColonIsAContainer() {
+    @Test func parsesContainerPaths() {
         #expect(Copy.Place("shop.db:/data") == .there(name: "shop.db", path: "/data"))
         #expect(Copy.Place("shop:a:b") == .there(name: "shop", path: "a:b"))
         for text in ["/a:b", "./a:b", "../a:b", ":a", "file"] { #expect(Copy.Place(text) == .here(text)) }
@@ -15,18 +15,18 @@ struct CopyTests {
         ("a/b/", "a", "b"), ("/a", "/", "a"), ("a", ".", "a"), ("/", "/", "."), ("a/..", "a/..", "."), (".", ".", "."),
         ("./-n", ".", "-n"),
     ])
-    func aPathIsAFolderAndAName(path: String, folder: String, name: String) {
+    func splitsPathIntoDirectoryAndName(path: String, folder: String, name: String) {
         let parts = Copy.parts(of: path)
         #expect(parts.folder == folder && parts.name == name, "\(parts)")
     }
 
-    /// The container's `tar` is its own program.
+    /// The container's `tar` is untrusted, and can send any archive.
     @Test(arguments: [
         "echo new > dump; echo evil > .profile; tar -cf - dump .profile",
         "ln -s . dump; echo evil > .profile; tar -cf - dump dump/.profile",
         "echo new > dump; chmod 4755 dump; tar -cf - dump",
     ])
-    func aContainerWritesOnlyTheNameThatWasAskedFor(pack: String) async throws {
+    func extractsOnlyTheRequestedName(pack: String) async throws {
         try await TemporaryDirectory.with { folder in
             let script = """
                 cd \(folder); mkdir here there; echo mine > here/.profile
@@ -38,7 +38,7 @@ struct CopyTests {
         }
     }
 
-    @Test func aFolderIsMergedWithOneOfItsName() async throws {
+    @Test func mergesIntoExistingDirectory() async throws {
         try await TemporaryDirectory.with { folder in
             let script = """
                 cd \(folder); mkdir -p here/site there/site; touch here/site/old there/site/new
@@ -49,7 +49,7 @@ struct CopyTests {
         }
     }
 
-    @Test func noQuoteEndsAWordOfTheShell() async throws {
+    @Test func shellQuotingEscapesQuotes() async throws {
         let name = "a'\u{301}; echo b '"
         #expect(try await ChildProcess.check("sh", ["-c", "printf %s \(name.shellQuoted)"]) == name)
     }

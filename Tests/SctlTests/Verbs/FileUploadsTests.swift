@@ -39,7 +39,7 @@ import Testing
         #expect(files.map(\.digest) == [digest, digest])
     }
 
-    @Test func aSourceOutsideTheProjectGetsANote() async throws {
+    @Test func reportsSourceOutsideProject() async throws {
         let (result, _) = try await uploads(of: ["../p2/a"], after: "mkdir ../p2; touch ../p2/a")
         #expect(result.uploads.count == 1 && result.errors.isEmpty)
         #expect(result.notes.first?.hasSuffix("/p2/a, which is outside the project directory") == true)
@@ -48,7 +48,7 @@ import Testing
     @Test(arguments: [
         ("d", "ln -s /etc/passwd d", "symbolic link to /etc/passwd, outside the project"),
         ("d/passwd", "ln -s /etc d", "symbolic link to /etc/passwd, outside the project"),
-        ("d", "mkdir d; touch ../key; ln -s ../../key d/k", "d/k leads through a symbolic link"),
+        ("d", "mkdir d; touch ../key; ln -s ../../key d/k", "d/k resolves through a symbolic link"),
         ("../d", "mkdir ../d; ln -s /etc/passwd ../d/k", "symbolic link to /etc/passwd"),
         ("d", "mkdir d; ln -s . d/loop", "form a loop"),
         ("d", "true", "cannot read d: No such file"),
@@ -62,7 +62,7 @@ import Testing
         #expect(result.errors.first?.message.contains(message) == true, "\(result.errors)")
     }
 
-    @Test func anAppHasALimitToo() async throws {
+    @Test func enforcesTotalSizeLimitPerApp() async throws {
         let script = "for n in 1 2 3 4 5; do truncate -s 90000$n $n; done"
         let (result, _) = try await uploads(of: ["1", "2", "3", "4", "5"], after: script)
         #expect(result.errors.count == 1 && result.errors.first?.message.contains("more than 4 MB") == true)

@@ -21,7 +21,7 @@ struct InspectionTests {
         return service
     }
 
-    @Test("The original's README, to the letter")
+    @Test("Matches the original README exactly")
     func readme() {
         let app = ApplicationApp.with {
             $0.name = "example"
@@ -46,7 +46,7 @@ struct InspectionTests {
         )
     }
 
-    @Test("An app that was stopped, or has done its work, is not called incomplete")
+    @Test("A stopped or completed app is not reported as incomplete")
     func atRest() {
         var app = ApplicationApp()
         #expect(app.statusSummary == "stopped")
@@ -59,7 +59,7 @@ struct InspectionTests {
     }
 
     @Test(arguments: [(80, "http://shop.test/"), (8080, "http://shop.test:8080/")])
-    func aURLHasThePortOfTheProxy(port: UInt32, url: String) {
+    func urlIncludesProxyPort(port: UInt32, url: String) {
         let endpoint = RuntimeEndpoint.with { ($0.protocol, $0.host) = (.http, "shop.test") }
         let app = ApplicationApp.with { $0.services = [Self.container("shop.web.0") { $0.endpoints = [endpoint] }] }
         #expect(ApplicationInspection(app, proxy: .with { $0.httpPort = port }).text.contains("- \(url)\n"))

@@ -80,7 +80,7 @@ import Testing
                 change.newValue = "(secret)"
             }
         ]
-        #expect(PlanTable.text(plan).hasPrefix("shop.db:\n  process.env.PASSWORD: (not set) → (secret)\n\nSLOT"))
+        #expect(PlanTable.text(plan).hasPrefix("shop.db:\n  process.env.PASSWORD: (not set) → (secret)\n\nREPLICA"))
         #expect(PlanTable.text(plan).contains("No downtime"))
         plan.downtime = [.with { $0.name = "shop.db" }]
         #expect(PlanTable.text(plan).contains("Downtime for shop.db") && !PlanTable.text(plan).contains("No downtime"))

@@ -22,7 +22,7 @@ struct LogVerbTests {
 
     private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
 
-    @Test("Each line has its replica, and parts of a line belong together")
+    @Test("Lines are prefixed with their replica, and partial lines are joined")
     func lines() {
         var printer = LogPrinter()
         let first = printer.lines([
@@ -34,7 +34,7 @@ struct LogVerbTests {
         #expect(text(printer.lines([record("shop.web.0", "? yes")])) == "shop.web.0  | a question? yes\n")
     }
 
-    @Test("A terminal gets colours and nothing that moves its cursor")
+    @Test("Terminal output keeps colours but not cursor movement")
     func terminal() {
         let line = record("a.b.0", "\u{1B}[31mred\u{1B}[0m\u{1B}[2J\u{07}\tend")
         var coloured = LogPrinter(showsNames: false, isColoured: true, isRaw: false)
@@ -45,7 +45,7 @@ struct LogVerbTests {
         #expect(raw.lines([line]) == Array(line.text) + [10])
     }
 
-    @Test("Of the lines that match, the last ones are shown, and then each new one")
+    @Test("--grep shows the last matching lines, then each new match")
     func pattern() throws {
         var printer = LogPrinter(showsNames: false)
         (printer.pattern, printer.last) = (try Regex("^a"), 2)
@@ -68,7 +68,7 @@ struct LogVerbTests {
         #expect(Events.line(event, now: 1_700_000_000).hasSuffix("runs  (the clock of ctr-00 was ahead)\n"))
     }
 
-    @Test("Times are written in several ways")
+    @Test("Times can be given in several formats")
     func moments() throws {
         #expect(try LogMoment.parse("2026-12-23T04:26:40Z", "--since").seconds == 1_798_000_000)
         #expect(try LogMoment.parse("2026-12-23 04:26Z", "--since").seconds == 1_797_999_960)
@@ -79,7 +79,7 @@ struct LogVerbTests {
         }
     }
 
-    @Test("A replica of a node that is away has no state")
+    @Test("A replica on an unavailable node has an unknown state")
     func replicas() {
         let up = RuntimeService.with { service in
             (service.name, service.node, service.image) = ("a.b.0", "ctr-00", "img")
@@ -97,13 +97,13 @@ struct LogVerbTests {
         #expect(rows[2] == ["a.b.1", "ctr-00", "(dead)", "unknown", "2", "172.16.0.2", "img"])
     }
 
-    @Test func aLastLineWithoutAnEndIsShown() {
+    @Test func showsUnterminatedLastLine() {
         var printer = LogPrinter(showsNames: false)
         #expect(printer.lines([record("shop.web.0", "password: ", partial: true)]).isEmpty)
         #expect(text(printer.finish()) == "password: \n")
     }
 
-    @Test func timesOfLogsAreTimesForSince() throws {
+    @Test func sinceAcceptsPrintedTimestamps() throws {
         let exact = try LogMoment.parse("1970-01-02T00:00:00.250Z", "--since")
         #expect(exact.seconds == 86_400 && exact.nanos == 250_000_000)
         #expect(try LogMoment.parse("1970-01-02T01:00:00+01:00", "--since").seconds == 86_400)

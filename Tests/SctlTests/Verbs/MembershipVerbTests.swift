@@ -91,7 +91,7 @@ struct MembershipVerbTests {
         }
     }
 
-    /// A service that its app file pins to the lost node may run anywhere; one app that fails holds up no other.
+    /// Services pinned to the lost node are unpinned, and one failing app does not block the others.
     @Test("forget --move-apps: apps are created again without the node, also when it is forgotten already")
     func moveApps() async throws {
         func app(_ name: String, on node: String) -> ApplicationApp {
@@ -137,7 +137,7 @@ struct MembershipVerbTests {
         }
     }
 
-    @Test("containers: nodes without a response are named, and are no failure")
+    @Test("containers: unresponsive nodes cause a warning, not an error")
     func missing() async throws {
         try await ScriptedDaemon.with { daemon in
             [
@@ -155,7 +155,7 @@ struct MembershipVerbTests {
             let transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "cluster", "containers") == .ok)
             #expect(transcript.out.contains("x.y.0") && !transcript.out.contains("ctr-02"))
-            #expect(transcript.error == "without those of ctr-02 (dead): it does not respond to pings\n")
+            #expect(transcript.error == "no results from ctr-02 (dead): it does not respond to pings\n")
         }
     }
 
@@ -212,7 +212,7 @@ struct MembershipVerbTests {
         )
     }
 
-    @Test("Invalid data of a daemon does not crash sctl")
+    @Test("Invalid data from a daemon does not crash sctl")
     func nonsense() {
         let row = ClusterRoundTripRow.with {
             $0.roundTrips = [

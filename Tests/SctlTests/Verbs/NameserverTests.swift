@@ -7,7 +7,7 @@ import Testing
 
 @Suite("nameserver")
 struct NameserverTests {
-    @Test("The original's README, to the letter")
+    @Test("Matches the original README exactly")
     func readme() {
         let record = NameserverRecord.with {
             $0.type = .a
@@ -23,7 +23,7 @@ struct NameserverTests {
         )
     }
 
-    @Test("A service comes before its replicas, these by number, addresses before the rest")
+    @Test("Records are sorted by service, replica number and type")
     func order() {
         let records = [
             ("example.redis.10.stellar", NameserverRecordType.a), ("example.redis.0.stellar", .txt),

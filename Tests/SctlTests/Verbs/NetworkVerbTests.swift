@@ -42,7 +42,7 @@ struct NetworkVerbTests {
                 "172.16.0.0/22 a held 10.0.0.1 here",
                 "172.16.4.0/22 b held 10.0.0.2 via 172.16.4.1",
                 "172.16.8.0/22 c held missing: it is taken",
-                "172.16.12.0/22 d held its address is not known yet",
+                "172.16.12.0/22 d held node address not known yet",
                 "172.16.4.0/22 e disputed (held by b)",
             ]
         )
@@ -52,7 +52,7 @@ struct NetworkVerbTests {
     func inspect() {
         let lines = lines(NetworkInspect.text(Self.overview, now: 1000))
         for line in [
-            "network 172.16.0.0/12", "overlay vxlan, id 5461068, UDP port 4789, packets of 1450 bytes",
+            "network 172.16.0.0/12", "overlay vxlan, id 5461068, UDP port 4789, MTU 1450",
             "waiting try again in a moment", "172.16.4.0/22 b", "state held, claimed 1 minute ago",
             "host 10.0.0.2, overlay vxlan", "route via 172.16.4.1, installed",
             "route via 10.0.0.3, not installed: it is taken", "state disputed (held by b)",

@@ -8,7 +8,7 @@ import Testing
 
 @Suite struct SecretVerbTests {
     @Test(arguments: [["shop.pw", "hunter2"], ["shop.pw=hunter2"]])
-    func aValueIsNeverAnArgument(arguments: [String]) async {
+    func rejectsSecretValueAsArgument(arguments: [String]) async {
         let transcript = Transcript()
         #expect(await SctlMain.run(arguments: ["secrets", "set"] + arguments, console: transcript.console) != .ok)
         #expect(transcript.error.contains("never an argument") && !transcript.error.contains("hunter2"))

@@ -18,7 +18,7 @@ struct StatusVerbTests {
             ($0.node.id, $0.node.status) = ("b", "alive")
             $0.node.lastSeen.seconds = 1000
             ($0.store.entries, $0.store.clock) = (10, "this node's clock is 2 minutes behind that of a")
-            $0.store.exchange = "the store cannot be compared"
+            $0.store.exchange = "cannot sync the store"
             $0.store.quarantined = [
                 .with {
                     ($0.bucket, $0.key, $0.origin) = ("records", "x.example", "c")
@@ -50,14 +50,14 @@ struct StatusVerbTests {
         #expect(
             lines == [
                 "NAME STATUS STATE ENTRIES QUARANTINED LAST SEEN", "a alive converged 12 0 now",
-                "b alive behind a (4s), c (all of it) 10 1 now", "c dead unknown 5 minutes ago",
+                "b alive behind a (4s), c (all writes) 10 1 now", "c dead unknown 5 minutes ago",
             ]
         )
         #expect(
             ClusterStatus.notes(Self.nodes) == [
-                "b: this node's clock is 2 minutes behind that of a", "b: the store cannot be compared",
-                "b has quarantined x.example in records, of c: its node was away for too long",
-                "without c (dead): it does not respond to pings",
+                "b: this node's clock is 2 minutes behind that of a", "b: cannot sync the store",
+                "b has quarantined x.example in records from c: its node was away for too long",
+                "no results from c (dead): it does not respond to pings",
             ]
         )
         try await ScriptedDaemon.with { daemon in
@@ -70,11 +70,11 @@ struct StatusVerbTests {
             let transcript = Transcript()
             #expect(await transcript.sctl("-a", address, "cluster", "status", "-o", "json") == .ok)
             #expect(transcript.out.contains(#""quarantined": ["#) && transcript.out.contains(#""origin": "c""#))
-            #expect(transcript.error.contains("without c (dead): it does not respond to pings\n"))
+            #expect(transcript.error.contains("no results from c (dead): it does not respond to pings\n"))
         }
     }
 
-    @Test("status: invalid data of a daemon does not crash sctl")
+    @Test("status: invalid data from a daemon does not crash sctl")
     func nonsense() {
         let node = ClusterNodeStatus.with {
             $0.store.entries = .max
@@ -91,7 +91,7 @@ struct StatusVerbTests {
         "--wait converged: names the nodes it waits for, and exits with 5 if a live node does not have the write",
         arguments: [
             ("reached", "", SctlExit.ok, ""), ("dead", "it is dead", .ok, "b: it is dead"),
-            ("unreachable", "it hangs", .unavailable, "b does not have it yet: it hangs"),
+            ("unreachable", "it hangs", .unavailable, "b does not have the change yet: it hangs"),
         ]
     )
     func wait(_ state: String, _ reason: String, _ exit: SctlExit, _ text: String) async throws {
@@ -123,7 +123,7 @@ struct StatusVerbTests {
         }
     }
 
-    @Test("--wait accepts no other word, and --wait-limit only a duration")
+    @Test("Invalid --wait and --wait-limit values are rejected")
     func mistakes() async {
         for mistake in [["--wait", "forever"], ["--wait", "converged", "--wait-limit", "soon"]] {
             let transcript = Transcript()

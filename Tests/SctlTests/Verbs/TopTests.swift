@@ -14,7 +14,7 @@ struct TopTests {
         }
     }
 
-    @Test("The busiest comes first; what has just started has no share yet")
+    @Test("Replicas are sorted by CPU usage, and new ones show 0%")
     func busiestFirst() {
         let before = [usage("a.b.0", time: 0, cpu: 0), usage("a.b.1", time: 0, cpu: 900)]
         let now = [

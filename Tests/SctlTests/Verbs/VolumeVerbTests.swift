@@ -57,7 +57,7 @@ struct VolumeVerbTests {
         )
     }
 
-    @Test func listAndForgetPrintTheChoices() async throws {
+    @Test func listAndForgetPrintRecoveryOptions() async throws {
         try await ScriptedDaemon.with { daemon in
             [
                 listing([row("shop.data", .unreachable)], problems: [Self.problem], on: daemon),

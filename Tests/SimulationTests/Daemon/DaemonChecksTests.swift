@@ -10,8 +10,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Each invariant is violated once on purpose, so that a check that sees nothing does not pass for a cluster without
-/// faults.
+/// Violates each invariant on purpose, to prove that its check can detect the violation.
 struct DaemonChecksTests {
     /// Starts an app of three networked replicas on three nodes, and tampers with it.
     ///
@@ -58,22 +57,22 @@ struct DaemonChecksTests {
         #expect(try await violations { _ in }.isEmpty)
     }
 
-    @Test func aDaemonThatIsDown() async throws {
+    @Test func detectsDaemonThatIsDown() async throws {
         #expect(try await violations { $0.crash(1) } == [.start])
     }
 
-    @Test func aProcessThatEnded() async throws {
+    @Test func detectsExitedProcess() async throws {
         #expect(try await violations { $0.hosts[1].end($0.hosts[1].running[0], 1) } == [.missing])
     }
 
-    @Test func aContainerOfAnEarlierForm() async throws {
+    @Test func detectsContainerWithOutdatedSpec() async throws {
         let found = try await violations { cluster in
             cluster.hosts[1].containers[cluster.hosts[1].running[0]]?.service.process.args = ["other"]
         }
         #expect(found == [.missing])
     }
 
-    @Test func aContainerOfNoApp() async throws {
+    @Test func detectsOrphanedContainer() async throws {
         let found = try await violations { cluster in
             let service = Service(name: "web", image: "image")
             cluster.hosts[2].containers["blog.web.0"] = SimulatedHost.Container(service: service)
@@ -82,7 +81,7 @@ struct DaemonChecksTests {
     }
 
     @Test(arguments: ["directory", "namespace", "address", "journal"])
-    func somethingLeft(_ thing: String) async throws {
+    func detectsLeakedResource(_ thing: String) async throws {
         let found = try await violations { cluster in
             switch thing {
             case "directory": cluster.hosts[0].directories.insert("blog.web.0")
@@ -103,7 +102,7 @@ struct DaemonChecksTests {
         #expect(found == [.leak])
     }
 
-    @Test func oneAddressTwice() async throws {
+    @Test func detectsDuplicateAddress() async throws {
         let found = try await violations { cluster in
             guard let address = cluster.hosts[0].attached.values.first else { return }
             cluster.hosts[0].attached["shop.web.9"] = address
@@ -111,7 +110,7 @@ struct DaemonChecksTests {
         #expect(found.contains(.address))
     }
 
-    @Test func anAddressOfAnotherNode() async throws {
+    @Test func detectsAddressFromAnotherSubnet() async throws {
         let found = try await violations { cluster in
             guard let id = cluster.hosts[0].running.first else { return }
             cluster.hosts[0].attached[id] = .some(IPv4Address(172, 16, 4, 9))
@@ -119,7 +118,7 @@ struct DaemonChecksTests {
         #expect(found == [.address])
     }
 
-    @Test func anAcknowledgedCommandThatIsLost() async throws {
+    @Test func detectsLostAcknowledgedCommand() async throws {
         let found = try await violations { cluster in
             let later = AppVersion.Write(stamp: StoreStamp(rawValue: .max), origin: "n1")
             let number = cluster.ledger.begin(CommandLedger.Command(app: "shop", kind: .delete, node: 1, time: 0))
@@ -128,7 +127,7 @@ struct DaemonChecksTests {
         #expect(found == [.lost])
     }
 
-    @Test func aRecordOfNoCommand() async throws {
+    @Test func detectsRecordWithoutCommand() async throws {
         let found = try await violations { cluster in
             Self.write(StoreChange(StoreBucket.apps, "shop", nil), cluster)
             _ = cluster.run(within: .seconds(200)) { cluster.hosts.allSatisfy { $0.containers.isEmpty } }
@@ -137,7 +136,7 @@ struct DaemonChecksTests {
         #expect(found == [.foreign])
     }
 
-    @Test func aReplicaThatRunsTwice() async throws {
+    @Test func detectsReplicaRunningTwice() async throws {
         let found = try await violations(runsOnce: true) { cluster in
             guard let id = cluster.hosts[0].running.first else { return }
             cluster.hosts[1].containers[id] = cluster.hosts[0].containers[id]
@@ -146,7 +145,7 @@ struct DaemonChecksTests {
         #expect(found.contains(.twice))
     }
 
-    @Test func storesThatDiffer() async throws {
+    @Test func detectsDivergedStores() async throws {
         let found = try await violations { cluster in
             cluster.gossip.network.groups[0] = 1
             Self.write(StoreChange(StoreBucket.nameserver, "shop.example", [1]), cluster)
@@ -160,14 +159,14 @@ struct DaemonChecksTests {
         cluster.run(for: .milliseconds(100))
     }
 
-    @Test func aBookThatDiffersFromItsStore() async throws {
+    @Test func detectsCacheThatDiffersFromStore() async throws {
         let found = try await violations { cluster in
             cluster.lives[2]?.daemon?.reconciler.cache.state.withLock { _ = $0.update("shop", from: nil, arrival: nil) }
         }
         #expect(found.contains(.cache))
     }
 
-    @Test func aReportedRolloutThatEndedOtherwise() async throws {
+    @Test func detectsReversedRolloutOutcome() async throws {
         let found = try await violations { cluster in
             guard var other = cluster.shop(on: 0), let command = cluster.ledger.commands[0].version else { return }
             other.app.services[0].process.args = ["other"]
@@ -179,7 +178,7 @@ struct DaemonChecksTests {
         #expect(found == [.reversed])
     }
 
-    @Test func aReportedMoveThatIsUndone() async throws {
+    @Test func detectsReversedVolumeMove() async throws {
         let found = try await violations { cluster in
             guard var app = cluster.shop(on: 0)?.app else { return }
             app.services[0].volumes = [Volume(name: "data", destination: "/data", scope: .app)]
@@ -192,14 +191,14 @@ struct DaemonChecksTests {
         #expect(found == [.reversed])
     }
 
-    @Test func aCommandThatDoesNotEnd() async throws {
+    @Test func detectsStuckCommand() async throws {
         let found = try await violations { cluster in
             _ = cluster.ledger.begin(CommandLedger.Command(app: "shop", kind: .restart, node: 1, time: 0))
         }
         #expect(found == [.stuck])
     }
 
-    @Test func aStateThatIsNotTrue() async throws {
+    @Test func detectsIncorrectReportedState() async throws {
         let found = try await violations { cluster in
             // Reported as restarting, and then made to run behind the daemon's back.
             guard let id = cluster.hosts[1].running.first else { return }
@@ -210,7 +209,7 @@ struct DaemonChecksTests {
         #expect(found == [.why])
     }
 
-    @Test func aReplicaThatDoesNotHeal() async throws {
+    @Test func detectsReplicaThatIsNotRescheduled() async throws {
         let found = try await violations { cluster in
             for host in cluster.hosts { host.faults.failure = 1 }
             cluster.checkHealing(of: 2)
@@ -218,7 +217,7 @@ struct DaemonChecksTests {
         #expect(found.contains(.unhealed))
     }
 
-    @Test func aReplicaThatMovesWithoutAFailure() async throws {
+    @Test func detectsMoveWithoutFailure() async throws {
         let found = try await violations { cluster in
             cluster.schedule(1, .draining)
             cluster.checkHealing(of: 2)

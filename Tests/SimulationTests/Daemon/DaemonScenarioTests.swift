@@ -5,7 +5,7 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarSimulator
 
-/// Runs of whole clusters that seeds determine: in every scenario the invariants hold after the faults
+/// Seeded simulations of whole clusters. In every scenario, the invariants must hold after the faults end
 /// (``CommandLedger/Violation/Rule``).
 struct DaemonScenarioTests {
     private func hold(_ seed: UInt64, _ focus: DaemonScenario.Focus = .everything) async throws {
@@ -28,7 +28,7 @@ struct DaemonScenarioTests {
     }
 
     @Test(arguments: UInt64(1)...4)
-    func rolloutsAndHealingKeepTheirPromises(seed: UInt64) async throws {
+    func rolloutAndReschedulingInvariantsHold(seed: UInt64) async throws {
         try await hold(seed, .rollouts)
     }
 
@@ -50,8 +50,8 @@ struct DaemonScenarioTests {
         Issue.record("no run found that \(rule.rawValue)")
     }
 
-    /// A fault that occurs in no run is not tested by any.
-    @Test func theRunsShowWhatTheyAreFor() async throws {
+    /// Checks that the scenarios actually trigger the faults that they are meant to test.
+    @Test func scenariosExerciseTheirTargetFeatures() async throws {
         var (acknowledged, interrupted) = (0, 0)
         for seed in UInt64(1)...4 {
             let outcome = try await DaemonScenario(seed: seed).run()

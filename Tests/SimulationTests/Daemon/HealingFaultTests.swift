@@ -6,7 +6,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Healing on whole daemons, with one fault each.
+/// Rescheduling tests on simulated daemons, with one fault each.
 struct HealingFaultTests {
     @Test(arguments: [false, true]) func theReschedulerSleepsUntilANodeChanges(isGlobal: Bool) async throws {
         let found = try await ClusterSimulation.with(1) { cluster in
@@ -23,7 +23,7 @@ struct HealingFaultTests {
         #expect(found.replicas == (isGlobal ? 4 : 3))
     }
 
-    @Test(arguments: ClusterSimulation.seeds, 0..<3) func replicasReturnAfterASplitOfAnOldCluster(
+    @Test(arguments: ClusterSimulation.seeds, 0..<3) func replicasReturnAfterPartitionOfLongRunningCluster(
         seed: UInt64,
         side: Int
     ) async throws {
@@ -54,8 +54,9 @@ struct HealingFaultTests {
         #expect(found == ["1"])
     }
 
-    @Test(arguments: ClusterSimulation.seeds) func anUncordonBringsBackWhatStartsNowhereElse(seed: UInt64) async throws
-    {
+    @Test(arguments: ClusterSimulation.seeds) func uncordonReturnsReplicaThatCannotStartElsewhere(
+        seed: UInt64
+    ) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", #""update": {"order": "stop_first"}"#, replicas: 1)
             let home = cluster.home
@@ -70,7 +71,7 @@ struct HealingFaultTests {
     }
 
     @Test(arguments: ClusterSimulation.seeds, ["start_first", "stop_first"])
-    func anUncordonBringsBackWhatNeverWorksElsewhere(seed: UInt64, order: String) async throws {
+    func uncordonReturnsReplicaThatIsNeverReadyElsewhere(seed: UInt64, order: String) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             let fields = """
                 "health_check": {"command": ["check"], "interval": "1s", "start_period": "1h"},
@@ -91,14 +92,14 @@ struct HealingFaultTests {
         #expect(found == (false, 1, ["1"], 0))
     }
 
-    @Test(arguments: ClusterSimulation.seeds, [0, 1]) func aPersonAndACaretakerActAtTheSameMoment(
+    @Test(arguments: ClusterSimulation.seeds, [0, 1]) func userCommandRacesWithRescheduler(
         seed: UInt64,
         node: Int
     ) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1")
             cluster.powerOff(2)
-            // Until one node has the caretaker's decision.
+            // Run until one node has received the rescheduler's decision.
             _ = cluster.run(within: .seconds(60), every: .milliseconds(1)) {
                 cluster.lives.contains { $0?.daemon?.apps.context.cache.current.apps["shop"]?.moves.isEmpty == false }
             }
@@ -108,7 +109,7 @@ struct HealingFaultTests {
         #expect(found == ["2", "2", "2", "2"])
     }
 
-    @Test(arguments: ClusterSimulation.seeds) func clocksAnHourWrongChangeNoTime(seed: UInt64) async throws {
+    @Test(arguments: ClusterSimulation.seeds) func clockSkewDoesNotAffectReschedulingTime(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             cluster.clockErrors = [0: 3600, 1: -3600]
             try cluster.deploy("1")

@@ -6,7 +6,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Replicas that run once, or did, on a node that is cut off.
+/// Replicas that have, or had, `availability: once`, on a node that is cut off by a network partition.
 struct LeaseFaultTests {
     private static let once = #""availability": "once""#
 
@@ -23,7 +23,7 @@ struct LeaseFaultTests {
         #expect(found == [1, 0])
     }
 
-    @Test(arguments: ClusterSimulation.seeds, [false, true]) func aStartOfAnEarlierVersionNeedsALease(
+    @Test(arguments: ClusterSimulation.seeds, [false, true]) func startingAnEarlierVersionNeedsALease(
         seed: UInt64,
         isCutOff: Bool
     ) async throws {
@@ -42,7 +42,7 @@ struct LeaseFaultTests {
     @Test(arguments: ClusterSimulation.seeds, [["30s", "10m"], ["10m", "30s"]])
     func aChangedLostAfterChangesTheLease(seed: UInt64, times: [String]) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
-            // Nodes grant a lease only when they have run for its term.
+            // A node grants leases only after it has been up for a full lease term.
             cluster.run(for: .seconds(600))
             for time in times { try cluster.deploy("1", Self.once + #", "lost_after": "\#(time)""#) }
             cluster.cutOff(1)
@@ -86,7 +86,7 @@ struct LeaseFaultTests {
         #expect(found == (4, [[], []]))
     }
 
-    @Test(arguments: ClusterSimulation.seeds) func aReplicaThatMayRunTwiceByNowGoesOn(seed: UInt64) async throws {
+    @Test(arguments: ClusterSimulation.seeds) func replicaKeepsRunningAfterOnceIsRemoved(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", Self.once)
             try cluster.deploy("1")

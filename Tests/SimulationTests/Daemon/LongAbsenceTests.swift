@@ -8,15 +8,16 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// A node that is away until the others have forgotten a delete.
+/// Tests for a node that is absent until the other nodes have purged a delete's tombstone.
 struct LongAbsenceTests {
-    /// What a node runs after an app was deleted without it.
+    /// The state of a returning node whose app was deleted in its absence.
     private struct Outcome: Sendable {
         var isPurged = false
         var violations: [CommandLedger.Violation] = []
     }
 
-    /// - Parameter isCutOff: the daemon of the node continues to run, cut off; otherwise it is down.
+    /// - Parameter isCutOff: Whether the node is partitioned with its daemon still running. Otherwise, the daemon is
+    ///   down.
     private func outcome(isCutOff: Bool) async throws -> Outcome {
         try await ClusterSimulation.inOwnThread { directory in
             let cluster = ClusterSimulation(seed: 5, directory: directory)
@@ -46,13 +47,13 @@ struct LongAbsenceTests {
         }
     }
 
-    @Test(arguments: [true, false]) func aForgottenDeleteEndsTheApp(isCutOff: Bool) async throws {
+    @Test(arguments: [true, false]) func purgedDeleteStillRemovesTheApp(isCutOff: Bool) async throws {
         let outcome = try await outcome(isCutOff: isCutOff)
         #expect(outcome.isPurged, "otherwise nothing is shown")
         #expect(outcome.violations.isEmpty)
     }
 
-    // MARK: Situations that random seeds found
+    // MARK: Regressions found by random seeds
 
     /// Ends all faults, checks every invariant, and returns the violations with the versions that run.
     private static func settle(_ cluster: ClusterSimulation) -> ([String], [String]) {
@@ -76,7 +77,7 @@ struct LongAbsenceTests {
         #expect(moved == 3 && found == ([], ["1", "1", "1"]), "\(moved) \(found)")
     }
 
-    /// The returning node goes on with its rollout, and the others have purged the app's tombstone.
+    /// The returning node resumes its rollout after the others have purged the app's tombstone.
     @Test func aRolloutOfADeletedAppLeavesNoRecords() async throws {
         let (rollout, found) = try await ClusterSimulation.with(1) { cluster in
             cluster.give(.create(try ClusterSimulation.shop("1")), about: "shop", on: 0)

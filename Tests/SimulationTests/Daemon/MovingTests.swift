@@ -114,7 +114,7 @@ struct MovingTests {
     @Test func anImpossibleMoveIsRefusedBeforeTheReplicaStops() async throws {
         try await DatabaseCluster.with { test in
             test.move(to: "n0", refusal: "already on n0")
-            test.move(to: "nowhere", refusal: "there is no node nowhere")
+            test.move(to: "nowhere", refusal: "node nowhere not found")
             test.cluster.hosts[1].disk.isFull = true
             test.move(to: "n1", refusal: "no space left")
             test.expect(test.cluster.hosts[0].stopped, [])

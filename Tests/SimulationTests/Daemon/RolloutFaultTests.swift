@@ -6,7 +6,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Rollouts on whole daemons, with one fault each.
+/// Rollout tests on simulated daemons, with one fault each.
 struct RolloutFaultTests {
     private static func checked(_ update: String = "") -> String {
         #""health_check": {"command": ["check"], "interval": "1s", "start_period": "1h"}, "update": {"progress_deadline": "20s"\#(update)}"#
@@ -41,7 +41,7 @@ struct RolloutFaultTests {
         #expect(found == (true, ["1", "1", "1"], nil))
     }
 
-    @Test(arguments: ClusterSimulation.seeds) func theLaterOfTwoSidesWins(seed: UInt64) async throws {
+    @Test(arguments: ClusterSimulation.seeds) func laterDeployWinsAfterPartition(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1")
             cluster.cutOff(2)
@@ -55,8 +55,9 @@ struct RolloutFaultTests {
         #expect(found == (["2", "3"], ["3", "3", "3"], nil))
     }
 
-    @Test(arguments: ClusterSimulation.seeds) func aFullDiskOfTheFirstNewReplicaStopsNoOldOne(seed: UInt64) async throws
-    {
+    @Test(arguments: ClusterSimulation.seeds) func fullDiskOnFirstNewReplicaKeepsOldReplicasRunning(
+        seed: UInt64
+    ) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1")
             for host in cluster.hosts { host.faults.broken = [.prepareFiles] }
@@ -73,7 +74,7 @@ struct RolloutFaultTests {
             var announcement = NodeAnnouncement(address: cluster.node(0).address)
             announcement.isUnfit = true
             cluster.gossip.update(0, metadata: try announcement.metadata().bytes)
-            // Its gossip goes on.
+            // The node keeps gossiping.
             cluster.lives[0]?.executor.pause()
             cluster.run(for: .seconds(60))
             return cluster.versions
@@ -81,7 +82,7 @@ struct RolloutFaultTests {
         #expect(found == ["2", "2", "2"])
     }
 
-    @Test(arguments: ClusterSimulation.seeds) func aNodeInTroubleChangesItsReplicasOneByOne(seed: UInt64) async throws {
+    @Test(arguments: ClusterSimulation.seeds) func troubledNodeUpdatesReplicasOneAtATime(seed: UInt64) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in
             try cluster.deploy("1", #""node": "n1""#)
             cluster.hosts[1].faults.broken = [.containers]
@@ -125,7 +126,7 @@ struct RolloutFaultTests {
         #expect(found == (["2", "2", "2"], 3))
     }
 
-    @Test(arguments: ClusterSimulation.seeds) func aVersionIsTriedAlsoIfNoOldReplicaCanBeReached(
+    @Test(arguments: ClusterSimulation.seeds) func rolloutProceedsIfNoOldReplicaIsReachable(
         seed: UInt64
     ) async throws {
         let found = try await ClusterSimulation.with(seed) { cluster in

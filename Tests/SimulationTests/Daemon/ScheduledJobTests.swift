@@ -56,7 +56,7 @@ struct ScheduledJobTests {
         }
     }
 
-    @Test func missedTimesGiveOneRun() async throws {
+    @Test func missedSchedulesCauseOneRun() async throws {
         let app = try Self.shop(job: #""schedule": "*/10 * * * *""#, more: #", "volumes": ["data:/backups"]"#)
         try await DatabaseCluster.with(app) { test in
             _ = test.cluster.run(within: .seconds(700)) { test.runs.last?.state == .succeeded }

@@ -20,8 +20,9 @@ struct ScriptTests {
         return try ScriptDecoder.decode(Array(text.utf8)) { $0 == "shop.json" ? Array(Self.app(1, more).utf8) : nil }
     }
 
-    @Test(arguments: ["always", "once"]) func aSplitRunsAReplicaTwiceUnlessItSaysOnce(availability: String) async throws
-    {
+    @Test(arguments: ["always", "once"]) func partitionDuplicatesReplicaUnlessAvailabilityIsOnce(
+        availability: String
+    ) async throws {
         let steps = #"{"at": "1s", "cut_off": ["rack=2"]}, {"at": "90s", "reconnect": ["c"]}"#
         let timeline = try await ScriptRun.play(decode(steps, #", "availability": "\#(availability)""#))
         let web = try #require(timeline.summaries["shop.web"])
@@ -68,7 +69,7 @@ struct ScriptTests {
         (#"{"at": "1s", "scale": "shop", "replicas": 1e30}"#, ".replicas"),
         (#"{"at": "1s", "create": "missing.json"}"#, ".create"), (#"{"at": "1s", "crash": "shop"}"#, ".crash"),
     ])
-    func aWrongStepIsNamed(step: String, field: String) {
+    func invalidStepIsReported(step: String, field: String) {
         let error = #expect(throws: AppFileErrors.self) { try decode(step) }
         #expect(error?.errors.map(\.path) == ["script[0]\(field)"])
     }
@@ -87,16 +88,16 @@ struct ScriptTests {
                 try await ChildProcess.check("env", command), try await ChildProcess.check("env", command)
             )
             #expect(
-                one == other && one.contains("power_off b1, b2") && one.contains("all replicas have the new version"),
+                one == other && one.contains("power_off b1, b2") && one.contains("finished updating all replicas"),
                 "\(one)"
             )
-            #expect(one.contains("as b1 is lost") && !one.contains("goes back"), "\(one)")
+            #expect(one.contains("because b1 failed") && !one.contains("rolling back"), "\(one)")
             let picture = try await ChildProcess.check("cat", ["\(directory)/t.svg"])
             #expect(picture.contains(">shop.web.1</text>") && picture.hasSuffix("</svg>\n"))
         }
     }
 
-    @Test func aDeleteEndsARolloutAndADrain() async throws {
+    @Test func deleteCancelsRolloutAndDrain() async throws {
         let steps =
             #"{"at": "0s", "create": \#(Self.app(2))}, {"at": "6s", "drain": ["b"]}, {"at": "8s", "on": "c", "delete": "shop"}"#
         let timeline = try await ScriptRun.play(decode(steps))
@@ -104,14 +105,14 @@ struct ScriptTests {
         #expect(ends.count > 3 && ends.allSatisfy { $0 < .seconds(30) }, "\(timeline.text)")
     }
 
-    /// It is back for a moment just when its replica is replaced, again and again.
-    @Test func aNodeThatFlapsDuringHealingCostsNoOtherReplica() async throws {
+    /// The node repeatedly comes back for a moment, just as its replica is being rescheduled.
+    @Test func flappingNodeDoesNotAffectOtherReplicas() async throws {
         let steps = [(1, 33), (36, 70), (71, 110), (115, 150)].map {
             #"{"at": "\#($0)s", "power_off": ["c"]}, {"at": "\#($1)s", "power_on": ["c"]}"#
         }
         let timeline = try await ScriptRun.play(decode(steps.joined(separator: ",")))
         let web = try #require(timeline.summaries["shop.web"])
-        let moves = timeline.events.count { $0.text.contains("as c is lost") }
+        let moves = timeline.events.count { $0.text.contains("because c failed") }
         #expect(web.fewest == 2 && web.last == 3 && (1...4).contains(moves), "\(timeline.text)")
     }
 }

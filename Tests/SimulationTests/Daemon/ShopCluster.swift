@@ -8,12 +8,14 @@ import StellarTestKit
 @testable import StellarSimulator
 @testable import StellarState
 
-/// A simulated cluster with one app, `shop`, for tests of one fault each. The argument of its processes is its version.
+/// A simulated cluster with one app, `shop`, for single-fault tests. Each process gets the app's version as its
+/// argument.
 extension ClusterSimulation {
-    /// More in `make soak`.
+    /// `make soak` runs more seeds.
     static let seeds: ClosedRange<UInt64> = 1...Soak.either(1, long: 20)
 
-    /// Runs a body on three nodes that grant leases. It has a thread of its own, so it returns what the test checks.
+    /// Runs `body` on three nodes that are ready to grant leases. It runs on its own thread, so it must return the
+    /// values to check.
     static func with<Result: Sendable>(
         _ seed: UInt64,
         _ body: @escaping @Sendable (ClusterSimulation) throws -> Result
@@ -27,7 +29,7 @@ extension ClusterSimulation {
         }.get()
     }
 
-    /// Gives a command, and lets time pass.
+    /// Issues a command and advances the simulation.
     func command(on node: Int = 0, seconds: Int = 40, _ body: @escaping @Sendable (Orchestrator) async throws -> Void) {
         guard let life = lives[node], let apps = life.daemon?.apps else { return }
         task(life) { try? await body(apps) }
@@ -35,7 +37,7 @@ extension ClusterSimulation {
     }
 
     /// - Parameters:
-    ///   - fields: more of the service, in JSON.
+    ///   - fields: Additional fields of the service, in JSON.
     ///   - replicas: nil for a global service.
     func deploy(
         _ version: String,
@@ -60,7 +62,7 @@ extension ClusterSimulation {
     /// The app's desired state, as one node knows it.
     func shop(on node: Int) -> DesiredApp? { lives[node]?.daemon?.reconciler.cache.current.apps["shop"] }
 
-    /// Of all replicas that run.
+    /// The versions of all running replicas.
     var versions: [String] {
         hosts.flatMap { host in host.running.flatMap { host.containers[$0]?.service.process.args ?? [] } }.sorted()
     }
@@ -75,7 +77,7 @@ extension ClusterSimulation {
         up.first.flatMap { lives[$0]?.daemon?.apps.context.cache.current.apps["shop"]?.rollout?.state }
     }
 
-    /// How many replicas are on their way to another node.
+    /// The number of replicas that are moving to another node.
     var moves: Int {
         up.first.flatMap { lives[$0]?.daemon?.apps.context.cache.current.apps["shop"]?.movesUnderWay.count } ?? 0
     }

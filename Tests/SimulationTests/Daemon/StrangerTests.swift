@@ -7,7 +7,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Nodes that do not exist, and nodes that do not do their part.
+/// Tests with forged nodes, and with nodes that do not respond to API calls.
 struct StrangerTests {
     /// Runs a body with three nodes that have an app.
     private func with<Outcome: Sendable>(
@@ -23,7 +23,7 @@ struct StrangerTests {
         }
     }
 
-    @Test func inventedNodesDelayNoHealingAndLeaveNoTrace() async throws {
+    @Test func forgedNodesDoNotDelayReschedulingOrLeaveRecords() async throws {
         let outcome = try await with { cluster in
             let address = cluster.gossip.nodes[1].machine.own.address
             for number in 0..<300 {
@@ -55,7 +55,7 @@ struct StrangerTests {
     }
 
     /// Gossip works, and a firewall refuses the API.
-    @Test func exchangesThatKeepFailingAreAProblemUntilOneWorks() async throws {
+    @Test func failingExchangesAreAProblemUntilOneSucceeds() async throws {
         let outcome = try await with { cluster in
             cluster.calls.refusesExchanges = true
             cluster.crash(0)

@@ -62,7 +62,7 @@ struct TrafficTests {
             cluster.command { try await $0.create(app) { _ in } }
             return (message: message.withLock { $0 }, versions: [refused, cluster.versions])
         }
-        #expect(found.message.contains("of node n\(node) is taken by nginx"))
+        #expect(found.message.contains("on node n\(node) is in use by nginx"))
         #expect(found.versions == [[], ["1", "1", "1"]])
     }
 }

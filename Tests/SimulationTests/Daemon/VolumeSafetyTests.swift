@@ -120,7 +120,7 @@ struct VolumeSafetyTests {
             // Undelete brings back the copy, and warns that it is not the primary.
             test.run(.delete("shop.data", node: nil))
             test.wait(5)
-            test.run(refusal: "on n1, and all later writes are lost") {
+            test.run(refusal: "on n1, and all later writes will be lost") {
                 _ = try await $0.volumes.undelete("shop.data", item: nil, isConfirmed: false)
             }
             test.run(.undelete("shop.data"))
@@ -158,7 +158,7 @@ struct VolumeSafetyTests {
         }
     }
 
-    @Test func aServiceWithoutVolumesGetsThoseOfANewImageWhileItsNodeIsDown() async throws {
+    @Test func serviceGainsImageVolumesWhileItsNodeIsDown() async throws {
         let before = DatabaseCluster.shop {
             $0.volumes = []
             $0.node = "n0"
@@ -224,7 +224,7 @@ struct VolumeSafetyTests {
         }
     }
 
-    @Test func deletedDataCanBeBroughtBackForADay() async throws {
+    @Test func deletedDataCanBeRestoredForADay() async throws {
         try await DatabaseCluster.with { test in
             test.run(.delete("shop.data", node: nil), refusal: "in use")
             test.run(.stop("shop"))
@@ -238,12 +238,12 @@ struct VolumeSafetyTests {
             test.expect(test.trash, [1, 0, 0])
             test.skip(hours: 25)
             test.expect(test.trash, [0, 0, 0])
-            test.run(.undelete("shop.data"), refusal: "the trash has no such data")
+            test.run(.undelete("shop.data"), refusal: "no matching data for")
         }
     }
 
     /// Deleting a volume whose disk is not mounted puts nothing in the trash.
-    @Test(arguments: [true, false]) func aReplicaOfADeletedVolumeOffersChoicesThatWork(hasData: Bool) async throws {
+    @Test(arguments: [true, false]) func remediesForDeletedVolumeWork(hasData: Bool) async throws {
         try await DatabaseCluster.with { test in
             test.cluster.unmountVolumes(of: 0)
             test.cluster.restart(0)

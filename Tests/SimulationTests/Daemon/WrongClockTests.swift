@@ -8,7 +8,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// Clocks that were wrong, and what becomes of commands afterwards.
+/// Tests how commands are ordered after a node's clock was wrong.
 struct WrongClockTests {
     private static let days: Int64 = 24 * 3600
 
@@ -18,7 +18,7 @@ struct WrongClockTests {
         cluster.run(for: .seconds(2))
     }
 
-    /// What all nodes say of the number of replicas.
+    /// The replica counts that the nodes report.
     private static func replicas(_ cluster: ClusterSimulation) -> Set<Int> {
         Set(
             cluster.lives.map { life in
@@ -27,9 +27,9 @@ struct WrongClockTests {
         )
     }
 
-    /// A node that was alone with a clock 800 days ahead brings its stamps to all nodes. Once the clocks are right, a new epoch begins,
-    /// and of two commands on two sides of a split the later one counts.
-    @Test func theLaterCommandCountsAgain() async throws {
+    /// An isolated node with a clock 800 days ahead spreads its timestamps to all nodes. Once the clocks are correct, a
+    /// new epoch begins, and the later of two commands across a network partition wins again.
+    @Test func laterCommandWinsAfterClockIsCorrected() async throws {
         let (lead, left) = try await ClusterSimulation.inOwnThread { directory -> (Duration, Set<Int>) in
             let cluster = ClusterSimulation(seed: 7, directory: directory)
             for _ in 0..<4 { cluster.add() }
@@ -58,8 +58,8 @@ struct WrongClockTests {
         #expect(lead < .seconds(5) && left == [1])
     }
 
-    /// All clocks jump together, as after a suspend: no write counts as one of a node that was away for months.
-    @Test func aJumpOfAllClocksSetsNothingAside() async throws {
+    /// All clocks jump together, as after a suspend. No write may be treated as coming from a long-absent node.
+    @Test func clusterWideClockJumpQuarantinesNothing() async throws {
         let (quarantined, containers) = try await ClusterSimulation.inOwnThread { directory -> (Int, Int) in
             let cluster = ClusterSimulation(seed: 8, directory: directory)
             for _ in 0..<3 { cluster.add() }

@@ -3,10 +3,10 @@ import Testing
 
 @testable import StellarAPI
 
-/// Names in certificates, and what roles may call.
+/// Tests certificate identities and the roles that methods require.
 @Suite struct AccessTests {
     @Test(arguments: ["ctr-01", "a b", "käfig", "x/y", "100%", "a,DNS:evil", "\n"])
-    func anyNameSurvivesItsURI(name: String) {
+    func identityNameRoundTripsThroughURI(name: String) {
         let identity = AccessIdentity(cluster: "c1", role: .node, name: name)
         #expect(AccessIdentity(uri: identity.uri) == identity)
         // OpenSSL reads a comma as the next name.
@@ -18,11 +18,11 @@ import Testing
         "https://c1/node/a", "stellar://c1/node/a/b", "stellar://c1/node/%zz", "stellar://c1/node/%ff",
         "stellar://c1/node/%f",
     ])
-    func otherURIsAreNobody(uri: String) {
+    func rejectsInvalidIdentityURIs(uri: String) {
         #expect(AccessIdentity(uri: uri) == nil)
     }
 
-    @Test func eachRoleIncludesThoseBelow() {
+    @Test func rolesIncludeLowerRoles() {
         #expect(
             AccessRole.node.includes(.admin) && AccessRole.admin.includes(.deploy) && AccessRole.deploy.includes(.view)
         )
@@ -32,11 +32,11 @@ import Testing
         )
     }
 
-    /// A new method must be put into the table, or it is for nodes alone.
+    /// Every public method must be listed in `MethodAccess`. Otherwise, only nodes could call it.
     @Test func everyMethodOfTheAPIHasARole() {
         for path in APISchema.shared.requests.keys.sorted() {
             guard let method = RPCMethod(path: path) else {
-                Issue.record("\(path) is no path")
+                Issue.record("invalid method path \(path)")
                 continue
             }
             let isForNodes = path.hasPrefix("/io.stellar.peer.v1.")
@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    @Test func strangersMayOnlyAskToBecomeANode() {
+    @Test func unauthenticatedClientsCanOnlyGetCAJoinOrLogIn() {
         let open = APISchema.shared.requests.keys.filter { path in
             RPCMethod(path: path).map { MethodAccess.needed(for: $0) == .everyone } ?? true
         }

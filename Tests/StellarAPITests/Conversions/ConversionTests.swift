@@ -71,12 +71,12 @@ import Testing
         restart: .never
     )
 
-    @Test func theOriginalsFormatKeepsItsSettings() throws {
+    @Test func originalFormatRoundTrips() throws {
         let app = App(name: "shop", labels: ["env": "prod"], services: [Self.original])
         #expect(try App(request: ApplicationCreateRequest(inOriginalFormat: app)) == app)
     }
 
-    @Test func appIsTheSameAfterTheWire() throws {
+    @Test func appRoundTripsThroughProtobuf() throws {
         let app = try AppFile.parse(Self.file)
         let bytes: [UInt8] = try ApplicationCreateRequest(app).serializedBytes()
         #expect(try App(request: ApplicationCreateRequest(serializedBytes: bytes)) == app)
@@ -86,7 +86,7 @@ import Testing
         }
     }
 
-    @Test func mistakesOfAnAppAreDetailsOfTheError() throws {
+    @Test func validationErrorsBecomeFieldViolations() throws {
         let services = (0..<50).map { #"{"name": "s\#($0)", "image": "a b \#(String(repeating: "x", count: 400))"}"# }
         let file = #"{"name": "shop", "services": [\#(services.joined(separator: ","))]}"#
         let errors = try #require(#expect(throws: AppFileErrors.self) { _ = try AppFile.parse(file) })
@@ -97,7 +97,7 @@ import Testing
         #expect(RPCError(.unknown, "x").fieldViolations.isEmpty)
     }
 
-    @Test func optionsOfAnSRVRecordHaveTwoForms() throws {
+    @Test func srvOptionsUseTypedAndLegacyFields() throws {
         let options = Record.SRVOptions(service: "web", protocol: "tcp", priority: 1, weight: 2, port: 65535)
         let record = Record(type: .srv, name: "a", value: "b", options: options)
         let message = NameserverRecord(record)
@@ -146,7 +146,7 @@ import Testing
         #expect(try App(request: request).services[0].process == Service.Process())
     }
 
-    @Test func whatHealingNeedsSurvivesTheWayThroughRequestAndFile() throws {
+    @Test func reschedulingSettingsRoundTrip() throws {
         let app = try AppFile.parse(
             """
             {"name": "a", "services": [{"name": "b", "image": "c", "lost_after": "90s"}, {"name": "d", "image": "c", "availability": "once"},
@@ -175,7 +175,7 @@ import Testing
     }
 
     @Test(arguments: [("transparent", true), ("websocket", true), ("fastcgi", false)])
-    func presetsOfTheOriginalAreTheDefault(preset: String, isAccepted: Bool) throws {
+    func acceptsOnlyTransparentAndWebsocketPresets(preset: String, isAccepted: Bool) throws {
         let plain = Self.original
         var service = RuntimeService(inOriginalFormat: plain)
         var server = try RadiantServer(serializedBytes: service.endpoints[0].endpointConfig.value)
@@ -184,7 +184,7 @@ import Testing
         #expect((try? Service(service)) == (isAccepted ? plain : nil))
     }
 
-    @Test func requestsAreCheckedByTheRulesOfTheFile() throws {
+    @Test func originalFormatRequestsUseAppFileValidation() throws {
         var request = ApplicationCreateRequest(inOriginalFormat: try AppFile.parse(Self.file))
         request.name = "Shop"
         request.services[0].endpoints[0].port = 70_000
@@ -213,7 +213,7 @@ import Testing
         #expect(throws: AppFileErrors.self) { try Service(RuntimeService()) }
     }
 
-    @Test func specsAreCheckedByTheRulesOfTheFile() throws {
+    @Test func specsUseAppFileValidation() throws {
         var request = ApplicationCreateRequest(try AppFile.parse(Self.file))
         for (valid, invalid) in [
             (#""1.5s""#, #""-1s""#), (#""on-failure""#, #""7""#), (#""user":"www""#, #""user":"www","uid":5"#),
@@ -278,10 +278,10 @@ import Testing
         #expect(throws: RecordError.self) { try Record(message) }
     }
 
-    /// Puts hostile text into each string of a file. Only these may take it: what runc gets in JSON, values of labels, the text that a
-    /// check looks for, and an admin's directives of the proxy.
+    /// Injects control characters into each string of an app file. Only values passed to runc as JSON, label values,
+    /// a health check's expected body, and admin-only Caddy directives may accept them.
     @Test(arguments: [#"\n-j ACCEPT"#, #"\u001b[2J"#, #"\u0000"#])
-    func controlCharactersReachNoFileOfTheNode(attack: String) {
+    func controlCharactersAreAcceptedOnlyInSafeFields(attack: String) {
         let parts = Self.file.split(separator: "\"", omittingEmptySubsequences: false)
         let taken = stride(from: 1, to: parts.count, by: 2).filter { index in
             var changed = parts

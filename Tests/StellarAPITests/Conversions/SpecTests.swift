@@ -14,7 +14,7 @@ import Testing
 
     /// A login that is limited to some apps is checked against the request's name.
     @Test(arguments: ["bank", ""])
-    func theNameMustBeThatOfTheSpec(name: String) {
+    func requestNameMustMatchSpec(name: String) {
         var request = request(services: #"{"name": "web", "image": "a"}"#)
         request.name = name
         #expect(errors(request) == #"name: must be "shop", the name in the spec"#)
@@ -38,14 +38,14 @@ import Testing
         #expect(errors(request).hasPrefix("services[0]: has unknown fields"))
     }
 
-    @Test func aSpecIsLimited() {
+    @Test func rejectsOversizedSpec() {
         let spaces = String(repeating: " ", count: ApplicationCreateRequest.maximumSpecSize)
         #expect(errors(request(services: spaces)).hasSuffix("the limit is 2097152"))
         let values = String(repeating: "1,", count: ApplicationCreateRequest.maximumSpecValues) + "1"
         #expect(errors(request(services: values)).hasSuffix("more than 50000 values"))
     }
 
-    @Test func aRequestSaysWhichServicesKeepTheirScale() throws {
+    @Test func tracksServicesWithoutExplicitReplicas() throws {
         let services = """
             {"name": "open", "image": "a"}, {"name": "null", "image": "a", "replicas": null},
             {"name": "one", "image": "a", "replicas": 1}, {"name": "upper", "image": "a", "Replicas": 1},

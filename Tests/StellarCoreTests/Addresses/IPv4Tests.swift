@@ -144,7 +144,7 @@ import Testing
             let length = Int.random(in: 0...32, using: &random)
             let address = IPv4Address(rawValue: UInt32.random(in: 0...UInt32.max, using: &random))
             let subnet = try #require(IPv4Subnet(containing: address, prefixLength: length))
-            // Near by, so that both outcomes happen.
+            // Flip a single bit, so that the address is sometimes inside the subnet and sometimes outside.
             let flip = UInt32(1) << UInt32.random(in: 0...31, using: &random)
             let other = IPv4Address(rawValue: address.rawValue ^ flip)
             let sharedBits = (address.rawValue ^ other.rawValue).leadingZeroBitCount

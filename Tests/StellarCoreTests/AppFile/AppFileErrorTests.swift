@@ -2,7 +2,7 @@ import Testing
 
 @testable import StellarCore
 
-/// The errors of app files: each rule has a line here, with the place of the error and the values in its message.
+/// Tests each validation rule, checking the error's path and the values that its message must contain.
 @Suite struct AppFileErrorTests {
     static func errors(_ text: String) -> [AppFileError] {
         do {
@@ -40,7 +40,7 @@ import Testing
         (#""upstream":"ftp""#, "upstream", [#""ftp""#, #""h2c""#]),
         (#""insecure_skip_verify":true"#, "insecure_skip_verify", [#""https""#]),
         (#""basic_auth":{"me":"secret"}"#, "basic_auth.me", ["caddy hash-password"]),
-        (#""basic_auth":{"{x}":"secret"}"#, #"basic_auth."{x}""#, ["is not a user's name"]),
+        (#""basic_auth":{"{x}":"secret"}"#, #"basic_auth."{x}""#, ["invalid user name"]),
         (#""headers":{"a b":"c"}"#, #"headers."a b""#, [#""a b""#]),
     ])
     func proxySettings(members: String, path: String, values: [String]) {
@@ -413,7 +413,7 @@ import Testing
         }
     }
 
-    @Test func reportsAllMistakesOfOneObject() {
+    @Test func reportsAllErrorsInOneObject() {
         let mounts = #"[{"source":"x","destination":"/a"},{"source":"/x","destination":"/a/"}]"#
         let process = #"{"user":"a:b:c","uid":1}"#
         #expect(
@@ -426,7 +426,7 @@ import Testing
         )
     }
 
-    @Test func textThatIsNotUTF8() {
+    @Test func rejectsInvalidUTF8() {
         let bytes = Array(#"{"name": ""#.utf8) + [0xFF, 0xFE] + Array(#""}"#.utf8)
         #expect(throws: AppFileErrors.self) { try AppFile.parse(bytes) }
         do {
@@ -523,7 +523,7 @@ import Testing
         }
     }
 
-    @Test func validateReportsThePathsOfAFile() {
+    @Test func validateReportsAppFilePaths() {
         let endpoint = Endpoint(service: "x", protocol: .http, port: 0)
         let app = App(name: "A", services: [Service(name: "b", image: "c:", endpoints: [endpoint], replicas: -1)])
         do {

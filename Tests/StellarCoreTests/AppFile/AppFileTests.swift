@@ -2,7 +2,7 @@ import Testing
 
 @testable import StellarCore
 
-/// The apps of valid files.
+/// Tests parsing and encoding of valid app files.
 @Suite struct AppFileTests {
     /// The file of the original's README.
     static func readme() throws -> String { try AppFileDocumentTests.file("Examples/example.conf") }
@@ -221,7 +221,7 @@ import Testing
         #expect(try Self.service(#""resources": {"memory": \#(text)}"#).resources.memory == bytes)
     }
 
-    /// Numbers are those of the API's enum, as printed apps have them.
+    /// The numbers are the API's enum values, which appear in the output of some versions of `apps inspect`.
     @Test(arguments: [
         (#""tcp""#, Endpoint.Kind.tcp), (#""UDP""#, .udp), ("1", .tcp), ("2", .udp), (#""uDp""#, .udp), ("null", .tcp),
     ])
@@ -230,7 +230,7 @@ import Testing
         #expect(service.endpoints.first?.protocol == kind)
     }
 
-    @Test func numberThreeIsHTTP() throws {
+    @Test func protocolNumberThreeParsesAsHTTP() throws {
         let service = try Self.service(#""endpoints": [{"service":"x","port":1,"protocol":3,"host":"*.example.com"}]"#)
         #expect(service.endpoints == [Endpoint(service: "x", protocol: .http, host: "*.example.com", port: 1)])
     }

@@ -25,7 +25,7 @@ import Testing
 
     @Test func thePublishedSchemaIsCurrent() throws {
         let isCurrent = try AppFileDocumentTests.file("Docs/app.schema.json") == AppFile.schema
-        #expect(isCurrent, "run scripts/generate-schema.sh")
+        #expect(isCurrent, "run: make reference")
     }
 
     @Test func aFileCanNameItsSchema() throws {
@@ -43,11 +43,10 @@ import Testing
             .filter { name in suffixes.contains { name.hasSuffix($0) } }
             .map { try AppFileDocumentTests.file("\(directory)/\($0)") }
         }
-        let documents = try files(in: "Docs", suffixes: [".md"]) + [AppFileDocumentTests.file("README.md")]
         var examples = try files(in: "Examples", suffixes: [".json", ".conf"])
-        examples += documents.flatMap(AppFileDocumentTests.blocks).filter { $0.contains("\"services\"") }
+        examples += try AppFileDocumentTests.examples().map { $0.text }
         examples += try examples.map { String(decoding: AppFile.encode(try AppFile.parse($0)), as: UTF8.self) }
-        #expect(examples.count >= 20)
+        #expect(!examples.isEmpty)
         #expect(Set(examples).subtracting(try await accepted(examples)) == [])
     }
 

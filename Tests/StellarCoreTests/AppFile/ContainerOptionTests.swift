@@ -8,7 +8,7 @@ import Testing
         return try AppFile.parse(#"{"name": "a", "services": [\#(objects.joined(separator: ","))]}"#)
     }
 
-    @Test func aPortWithoutAHostPortIsAnEndpoint() throws {
+    @Test func containerOnlyPortBecomesEndpoint() throws {
         let ports = #""ports": ["3000", "3000/udp", "3000/tcp", "8080:80", "70-71"]"#
         let app = try parse(ports + #", "endpoints": [{"service": "own", "port": 70}]"#)
         #expect(app.services[0].ports.map(\.description) == ["8080:80"])
@@ -16,7 +16,7 @@ import Testing
         try app.validate()
     }
 
-    @Test func twoServicesCannotHaveTheSameName() throws {
+    @Test func rejectsAliasUsedByAnotherService() throws {
         _ = try parse(#""aliases": ["WEB", "my_app"]"#, #""aliases": ["DB.main"]"#)
         for alias in ["DB", "db.MAIN"] {
             let error = #expect(throws: AppFileErrors.self) {

@@ -5,7 +5,7 @@ import Testing
 @Suite struct FileTests {
     private static let digest = "sha256:" + String(repeating: "a", count: 64)
 
-    @Test func everyFormSurvivesEncoding() throws {
+    @Test func allFileFormsRoundTrip() throws {
         let service = try AppFileTests.service(
             """
             "files": ["./a:/a:ro", {"digest": "\(Self.digest)", "destination": "/b"},
@@ -27,7 +27,7 @@ import Testing
         (#"{"destination": "/a"}"#, "exactly one of"),
         (#"{"source": "a", "content": "a", "destination": "/a"}"#, "exactly one of"),
         (#"{"digest": "sha256:../../a", "destination": "/a"}"#, "64 hexadecimal digits"),
-        (#"{"content": "a", "destination": "/a", "mode": "4755"}"#, "not a valid mode"),
+        (#"{"content": "a", "destination": "/a", "mode": "4755"}"#, "invalid file mode"),
         (#"{"content": "a", "destination": "/a", "mode": 440}"#, "write it in quotes"),
     ])
     func mistakesAreReported(entry: String, message: String) {
@@ -48,7 +48,7 @@ import Testing
         #expect(!service.privileges(allowedMounts: []).isEmpty)
     }
 
-    @Test func hostileTreesAreRefused() {
+    @Test func rejectsMaliciousFileTrees() {
         let file = FileTree.file(mode: 0o755, bytes: [0, 1])
         func directory(_ names: [String], of tree: FileTree = file) -> FileTree {
             .directory(mode: 0o700, entries: names.map { FileTree.Entry(name: $0, tree: tree) })

@@ -33,15 +33,15 @@ struct JobTests {
         (#""replicas": 2"#, #""job": {}, "replicas": 2"#, "one run at a time"),
         (#""replicas": 2"#, #""job": {}, "restart": "on-failure""#, #"use "retries""#),
         (#""replicas": 2"#, #""job": {"schedule": "61 * * * *"}"#, "job.schedule"),
-        (#""replicas": 2"#, #""job": {"schedule": "@daily", "timezone": "../x"}"#, "is not a time zone"),
+        (#""replicas": 2"#, #""job": {"schedule": "@daily", "timezone": "../x"}"#, "invalid time zone"),
         (#""replicas": 2"#, #""job": null"#, "has no value"),
-        (#""replicas": 2"#, #""pre_start": [{"user": "root"}]"#, "must name a program"),
+        (#""replicas": 2"#, #""pre_start": [{"user": "root"}]"#, "must be a command"),
     ])
-    func aMistakeIsExplained(first: String, second: String, message: String) {
+    func reportsInvalidJobsAndDependencies(first: String, second: String, message: String) {
         #expect { try app(first, second) } throws: { "\($0)".contains(message) }
     }
 
-    @Test func aStepInheritsFromItsService() throws {
+    @Test func preStartStepInheritsServiceSettings() throws {
         let service = try app(
             #"""
             "process": {"uid": 5, "entrypoint": ["e"], "command": ["serve"], "env": ["A=1", "B=2"]}, "volumes": ["d:/d"],

@@ -55,7 +55,7 @@ import Testing
         #expect(text.maskingURLPasswords == masked)
     }
 
-    @Test func plansAndTheViewRoleGetNoPasswordFromAURL() throws {
+    @Test func urlPasswordsAreMaskedInDiffsAndRedactedSpecs() throws {
         let old = try parse(#""init": true"#).services[0]
         let new = try parse(#""process": {"args": ["pg://a:hunter2@db"]}, "labels": ["a=pg://a:hunter2@db"]"#).services[
             0

@@ -10,7 +10,7 @@ import Testing
     }
 
     @Test(arguments: ["Examples/immich.json", "Examples/mastodon.json"])
-    func anAppSurvivesCoding(path: String) throws {
+    func appRoundTripsThroughCodable(path: String) throws {
         let app = try AppFile.parse(AppFileDocumentTests.file(path))
         #expect(try JSONDecoder().decode([App].self, from: JSONEncoder().encode([app])) == [app])
         #expect(try JSONDecoder().decode([Service].self, from: JSONEncoder().encode(app.services)) == app.services)
@@ -28,7 +28,7 @@ import Testing
     }
 
     @Test(arguments: [[""], ["b", "b"]])
-    func namesMustBeUsable(names: [String]) {
+    func rejectsEmptyOrDuplicateServiceNames(names: [String]) {
         let app = App(name: "a", services: names.map { Service(name: $0, image: "docker.io/library/c:1") })
         #expect(throws: AppFileErrors.self) { try AppFile.decodeStored(AppFile.node(of: app)) }
     }
@@ -37,7 +37,7 @@ import Testing
         #""from_a_later_release":true"#, #""isolated":"yes""#, #""userns":"strict""#,
         #""capabilities":{"drop":["CAP_FUTURE"]}"#, #""process":{"no_new_privileges":true}"#,
     ])
-    func nothingIsIgnored(members: String) throws {
+    func rejectsUnknownFieldsAndMalformedValues(members: String) throws {
         #expect(try stored(#""isolated":true"#).services[0].isIsolated)
         #expect(throws: (any Error).self) { try stored(members) }
     }

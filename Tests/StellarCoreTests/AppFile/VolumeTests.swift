@@ -10,7 +10,7 @@ struct VolumeTests {
         return app.services[0].volumes
     }
 
-    @Test func bothFormsSayTheSame() throws {
+    @Test func shortAndLongVolumeSyntaxAreEquivalent() throws {
         let long = #"{"name": "data", "destination": "/var/lib/mysql", "read_only": true}"#
         let expected = [Volume(name: "data", destination: "/var/lib/mysql", readOnly: true)]
         #expect(try volumes(long) == expected)
@@ -18,10 +18,10 @@ struct VolumeTests {
         #expect(try volumes(#"{"name": "d", "destination": "/d", "subpath": "./a//b/"}"#)[0].subpath == "a/b")
     }
 
-    /// Each mistake has an error of its own, which names the place and the fix.
+    /// Each invalid volume produces an error that names the field or the fix.
     @Test(arguments: [
         (#""/srv:/data""#, "", "mounts"), (#""data""#, "", "data:/var/lib/mysql"), (#""Data:/d""#, "", "\"data\""),
-        (#""data:/d:rx""#, "", "is no volume"), (#""data:d""#, "", "absolute"), (#""data:/""#, "", "cannot be /"),
+        (#""data:/d:rx""#, "", "invalid volume"), (#""data:d""#, "", "absolute"), (#""data:/""#, "", "cannot be /"),
         (#"{"name": "d"}"#, "", "destination"), (#"{"destination": "/d"}"#, "", "name"),
         (#"{"name": "d", "destination": "/d", "subpath": "../x"}"#, "", "mysql/data"),
         (#"{"name": "d", "destination": "/d", "subpath": "/x"}"#, "", "mysql/data"),
@@ -34,19 +34,19 @@ struct VolumeTests {
         (#"{"name": "_d", "destination": "/d"}"#, "", "name"), (#""a:/d""#, #", "standby": {"every": "1s"}"#, "every"),
         (#""a:/d""#, #", "standby": {"copies": 0}"#, "copies"),
     ])
-    func mistakesAreNamed(text: String, more: String, part: String) {
+    func reportsInvalidVolumes(text: String, more: String, part: String) {
         #expect { try volumes(text, more) } throws: { error in
             (error as? AppFileErrors)?.errors.contains { "\($0)".contains(part) } == true
         }
     }
 
-    @Test func twoFoldersOfOneVolumeMayBeSideBySide() throws {
+    @Test func allowsDisjointSubpathsOfOneVolume() throws {
         let pair =
             #"{"name": "a", "destination": "/d", "subpath": "x"}, {"name": "a", "destination": "/e", "subpath": "xy"}"#
         #expect(try volumes(pair).count == 2)
     }
 
-    @Test func idsAreTextsAndBack() throws {
+    @Test func volumeIDsRoundTripThroughStrings() throws {
         let replica = ContainerID(app: "shop", service: "db", replica: 3)
         for id in [
             VolumeID(app: "shop", name: "data"), VolumeID(replica: replica, name: "data"),
@@ -66,7 +66,7 @@ struct VolumeTests {
         }
     }
 
-    @Test func aReplicaGoesToItsVolumes() throws {
+    @Test func replicaIsPlacedWithItsVolumes() throws {
         var service = Service(name: "db", image: "i", replicas: 2)
         service.volumes = [Volume(name: "data", destination: "/d", scope: .replica)]
         let ids = (0...1).map { VolumeID(replica: ContainerID(app: "a", service: "db", replica: $0), name: "data") }
@@ -74,7 +74,7 @@ struct VolumeTests {
         input.homes = [ids[0]: "z", ids[1]: "x"]
         let placed = { try Placement.assign(App(name: "a", services: [service]), to: input) }
         #expect(try placed().entries.map(\.node) == ["z", "x"])
-        // A file that names another node is refused, unless it did so before the volume moved.
+        // Pinning the service to another node fails, unless the pin was already there before the volume moved.
         service.node = "x"
         #expect { try placed() } throws: { error in
             (error as? PlacementErrors)?.errors.first?.reason
@@ -84,7 +84,7 @@ struct VolumeTests {
         #expect(try placed().entries.map(\.node) == ["z", "x"])
     }
 
-    @Test func aStoppedServiceGetsTheReplicaWithTheDataBack() throws {
+    @Test func stoppedServiceReusesReplicaNumberThatHasData() throws {
         var service = Service(name: "db", image: "i")
         service.volumes = [Volume(name: "data", destination: "/d", scope: .replica)]
         var input = PlacementInput(nodes: [Node(id: "x"), Node(id: "y")])
@@ -123,7 +123,7 @@ struct VolumeTests {
         #expect { try app(#""volumes": ["a:/a"], "node": "x""#, second) } throws: { "\($0)".contains("\"\(field)\"") }
     }
 
-    @Test func twoCopiesOfAProgramShareAVolumeOnlyOnPurpose() throws {
+    @Test func identicalServicesNeedExplicitScopeToShareVolume() throws {
         func parse(_ second: String) throws {
             let file = #"""
                 {"name": "a", "services": [{"name": "db", "image": "i", "volumes": ["a:/a"]},
@@ -131,13 +131,13 @@ struct VolumeTests {
                 """#
             _ = try AppFile.parse(Array(file.utf8))
         }
-        #expect { try parse(#""volumes": ["a:/a"]"#) } throws: { "\($0)".contains("two copies of one program") }
+        #expect { try parse(#""volumes": ["a:/a"]"#) } throws: { "\($0)".contains("two copies of the same command") }
         try parse(#""volumes": ["a:/a:ro"]"#)
         try parse(#""volumes": ["a:/a"], "process": {"args": ["worker"]}"#)
         try parse(#""volumes": [{"name": "a", "destination": "/a", "scope": "app"}]"#)
     }
 
-    @Test func anImageGetsVolumesForThePathsThatNothingCovers() throws {
+    @Test func createsImageVolumesOnlyForUnmountedPaths() throws {
         var app = try app(
             #""volumes": ["a:/named"], "mounts": [{"type": "tmpfs", "destination": "/tmp"}], "standby": {}"#
         )
@@ -150,7 +150,7 @@ struct VolumeTests {
     }
 
     /// After a delete, replicas of a global service are numbered again.
-    @Test func aNodeGetsItsOwnVolumesOfAGlobalServiceBack() throws {
+    @Test func globalServiceReusesEachNodesVolumes() throws {
         var service = Service(name: "db", image: "i")
         (service.isGlobal, service.volumes) = (true, [Volume(name: "data", destination: "/d", scope: .replica)])
         var input = PlacementInput(nodes: ["x", "y", "z"].map { Node(id: $0) })
@@ -159,7 +159,7 @@ struct VolumeTests {
         }
         let placed = try Placement.assign(App(name: "a", services: [service]), to: input)
         #expect(placed.entries.map { "\($0.slot.replica) \($0.node)" } == ["0 z", "1 y", "2 x"])
-        // One that is away gets its own when it returns.
+        // An unavailable node's replica number stays reserved until the node returns.
         (input.nodes, input.unavailable) = ([Node(id: "x"), Node(id: "y")], [Node(id: "z")])
         let without = try Placement.assign(App(name: "a", services: [service]), to: input)
         #expect(without.entries.map { "\($0.slot.replica) \($0.node)" } == ["1 y", "2 x"])

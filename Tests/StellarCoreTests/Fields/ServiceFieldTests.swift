@@ -25,7 +25,7 @@ import Testing
         #expect(objects.map(\.names.count) == [8, 5, 5, 5, 15, 2, 5, 4, 5, 4, 13, 2, 2, 2, 5, 5, 1, 8])
     }
 
-    @Test func aRowDecidesRoleAndVisibility() {
+    @Test func fieldRowControlsRoleAndRedaction() {
         let row = ServiceField(
             "hostname",
             \.hostname,

@@ -3,7 +3,7 @@ import Testing
 
 @testable import StellarCore
 
-/// The coded forms of values: addresses, ids and labels are coded as the texts that people write.
+/// Tests that addresses, IDs and labels use their human-readable forms with `Codable`.
 @Suite struct CodedFormsTests {
     static func coded(_ value: some Encodable) throws -> String {
         let encoder = JSONEncoder()

@@ -104,7 +104,7 @@ import Testing
         #expect(RelativeTime.format(.seconds(seconds)) == text)
     }
 
-    @Test func fractionsAreCut() {
+    @Test func truncatesFractionalSeconds() {
         #expect(RelativeTime.format(.milliseconds(999)) == "now")
         #expect(RelativeTime.format(.milliseconds(1999)) == "1 second")
     }

@@ -11,12 +11,12 @@ import Testing
         ("0.0.0.0:80:80", PublishedPort(80...80, to: 80)),
         ("eth1:80:8080/tcp", PublishedPort(80...80, to: 8080, on: .interface("eth1"))),
     ])
-    func textsAreRead(_ text: String, _ port: PublishedPort) throws {
+    func parsesPortMappings(_ text: String, _ port: PublishedPort) throws {
         #expect(try PublishedPort.parse(text) == port)
         #expect(try PublishedPort.parse(port.description) == port)
     }
 
-    @Test func placesAreAddressesAndSubnets() throws {
+    @Test func parsesBindAddressesAndSubnets() throws {
         let one = try PublishedPort.parse("127.0.0.1:5432:5432")
         #expect(
             one.place == .subnet(try #require(IPv4Subnet("127.0.0.1/32"))) && one.description == "127.0.0.1:5432:5432"
@@ -37,7 +37,7 @@ import Testing
         ("80-90:80", "11"), ("1000-1100:2000-2100", "100"), ("-:80", "8080:80"), ("80:80/", "8080:80"),
         ("80:80/tcp/udp", "8080:80"),
     ])
-    func nonsenseNamesTheFix(_ text: String, _ part: String) {
+    func invalidMappingErrorSuggestsFix(_ text: String, _ part: String) {
         let error = #expect(throws: PublishedPort.ParseError.self) { try PublishedPort.parse(text) }
         #expect(error?.description.contains(part) == true, "\(error?.description ?? "")")
     }
@@ -49,24 +49,24 @@ import Testing
         ("10.0.0.0/8:80:80", "10.0.0.2:80:80", true),
         ("eth0:80:80", "eth1:80:80", false), ("eth0:80:80", "eth0:80:80", true), ("eth0:80:80", "80:80", true),
     ])
-    func portsOverlapWhereTheyTakeTheSamePackets(_ one: String, _ other: String, _ overlap: Bool) throws {
+    func detectsOverlappingPorts(_ one: String, _ other: String, _ overlap: Bool) throws {
         let (one, other) = (try PublishedPort.parse(one), try PublishedPort.parse(other))
         #expect(one.overlaps(other) == overlap && other.overlaps(one) == overlap)
     }
 
-    @Test func theNodesFollowFromTheService() throws {
+    @Test func defaultModeDependsOnService() throws {
         var service = Service(name: "web", image: "a")
         let port = try PublishedPort.parse("80:80")
         #expect(service.mode(of: port) == .mesh)
         service.node = "ctr-01"
         #expect(service.mode(of: port) == .host)
-        // Such as an ingress: it is everywhere, and wants to see its clients.
+        // A global service, such as an ingress, runs on every node and needs the client's IP address.
         (service.node, service.isGlobal) = (nil, true)
         #expect(service.mode(of: port) == .host)
         #expect(service.mode(of: PublishedPort(80...80, to: 80, mode: .mesh)) == .mesh)
     }
 
-    @Test func anAppFileHasStringsOrObjects() throws {
+    @Test func parsesPortsAsStringsOrObjects() throws {
         let text = #"""
             {"name": "a", "services": [{"name": "b", "image": "c",
                 "ports": ["8080:80", {"port": "53:53/udp", "mode": "Host"}, {"port": "81:81"}]}]}
@@ -85,7 +85,7 @@ import Testing
         #expect(SpecificationHash(of: other) == SpecificationHash(of: app.services[0]))
     }
 
-    @Test func aPortBelongsToOneServiceOfAnApp() throws {
+    @Test func rejectsPortPublishedByTwoServices() throws {
         let text = #"""
             {"name": "a", "services": [{"name": "b", "image": "c", "ports": ["8080:80"]},
                 {"name": "d", "image": "c", "ports": ["81:81", "10.0.0.1:8080:80"]}]}
@@ -95,8 +95,14 @@ import Testing
         #expect(errors?.description.contains("services[0].ports[0]") == true)
     }
 
-    /// Each is compared with each, so their number has a limit.
-    @Test func manyPortsAreRefusedAtOnce() throws {
+    @Test func rejectsAContainerRangeThatEndsAbove65535() {
+        var service = Service(name: "web", image: "a")
+        service.ports = [PublishedPort(80...90, to: 65530)]
+        #expect(throws: AppFileErrors.self) { try App(name: "a", services: [service]).validate() }
+    }
+
+    /// The overlap check is quadratic, so the number of entries is limited.
+    @Test func rejectsTooManyPortEntries() throws {
         let ports = (1...1000).map { #""\#($0):1""# }.joined(separator: ",")
         let services = ["s0", "s1"].map { #"{"name": "\#($0)", "image": "c", "ports": [\#(ports)]}"# }
         let text = #"{"name": "a", "services": [\#(services.joined(separator: ","))]}"#
@@ -104,19 +110,19 @@ import Testing
         #expect(errors?.description.contains("ranges") == true)
     }
 
-    @Test func aServiceGoesWhereItsPortsAreFree() throws {
+    @Test func placementAvoidsNodesWithPortConflicts() throws {
         var service = Service(name: "web", image: "a", replicas: 1)
         service.ports = [PublishedPort(80...80, to: 80, mode: .host)]
         let app = App(name: "new", services: [service])
         var input = PlacementInput(nodes: [Node(id: "n1"), Node(id: "n2")], load: [:])
         input.takenPorts = ["n1": [.init(port: PublishedPort(80...80, to: 8080), service: "old.web")]]
         #expect(try Placement.assign(app, to: input).entries.map(\.node) == ["n2"])
-        // Also where it has run before it had the port.
+        // An existing replica also moves if its node has a conflict with the new port.
         var previous = Assignment()
         previous[ContainerID(app: "new", service: "web", replica: 0)] = "n1"
         #expect(try Placement.assign(app, to: input, keeping: previous).entries.map(\.node) == ["n2"])
         input.nodes.removeLast()
         let errors = #expect(throws: PlacementErrors.self) { try Placement.assign(app, to: input) }
-        #expect(errors?.description.contains("old.web has 80:8080") == true, "\(errors?.description ?? "")")
+        #expect(errors?.description.contains("old.web uses 80:8080") == true, "\(errors?.description ?? "")")
     }
 }

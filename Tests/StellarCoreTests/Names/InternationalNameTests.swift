@@ -12,9 +12,9 @@ struct InternationalNameTests {
     func namesAreEncoded(_ name: String, _ ascii: String) { #expect(InternationalName.ascii(name) == ascii) }
 
     @Test(arguments: ["ü b", "ü/..", "☃.net", "a..ü", "", String(repeating: "ü", count: 64), "ü\u{0}", "ü:80"])
-    func nonsenseIsNoName(_ name: String) { #expect(InternationalName.ascii(name) == nil) }
+    func rejectsInvalidInternationalNames(_ name: String) { #expect(InternationalName.ascii(name) == nil) }
 
-    @Test func aHostIsStoredAsDNSHasIt() throws {
+    @Test func endpointHostIsStoredAsPunycode() throws {
         let endpoint = #"{"service":"x","port":1,"protocol":"http","host":"*.bücher.example"}"#
         let app = try AppFile.parse(#"{"name":"a","services":[{"name":"b","image":"c","endpoints":[\#(endpoint)]}]}"#)
         #expect(app.services[0].endpoints[0].host == "*.xn--bcher-kva.example")

@@ -35,7 +35,7 @@ import Testing
         "", "a", "a.b", "a.b.c", "a.b.0.0", "a.b.-1", "a.b.+1", "a.b.01", "A.b.0", "a..0", ".b.0", "a.b.", "a.b.1 ",
         "a.b.99999999999999999999", String(repeating: "a", count: 60) + ".b.10",
     ])
-    func noContainerIDs(text: String) {
+    func rejectsInvalidContainerIDs(text: String) {
         #expect(ContainerID(text) == nil)
     }
 
@@ -58,7 +58,7 @@ import Testing
     }
 
     @Test(arguments: ["", ".", "a.", "a.b.c", "a.b.0.1", "A", "a.b.01", "a.b.-1"])
-    func noSelections(text: String) {
+    func rejectsInvalidSelections(text: String) {
         #expect(Selection(text) == nil)
     }
 
@@ -84,7 +84,7 @@ import Testing
         #expect(Capabilities.canonicalName(text) == name)
     }
 
-    @Test func capabilitiesAreThoseOfTheKernel() {
+    @Test func capabilityListMatchesKernel() {
         // linux/capability.h: CAP_LAST_CAP is CAP_CHECKPOINT_RESTORE, 40.
         #expect(Capabilities.known.count == 41 && Set(Capabilities.known).count == 41)
         #expect(Capabilities.known[12] == "CAP_NET_ADMIN" && Capabilities.known[21] == "CAP_SYS_ADMIN")
@@ -132,7 +132,7 @@ import Testing
         #expect(throws: ImageReference.ParseError.self) { try ImageReference.parse(text) }
     }
 
-    @Test func errorsNameTheTextAndTheFix() {
+    @Test func errorsQuoteInputAndSuggestFix() {
         func reason(_ text: String) -> String {
             do {
                 return try ImageReference.parse(text).description

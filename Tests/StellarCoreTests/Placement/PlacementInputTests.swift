@@ -34,7 +34,7 @@ import Testing
     @Test func prefersNodesWithFewestContainers() throws {
         let input = PlacementInput(nodes: Self.zones, load: ["a1": NodeLoad(slots: 5), "a2": NodeLoad(slots: 1)])
         #expect(try Placement.assign(Self.app(2), to: input).entries.map(\.node) == ["a3", "b1"])
-        // The services of one app count for each other.
+        // Other services of the same app count towards the load.
         var two = Self.app(1)
         two.services.append(Service(name: "t", image: "i"))
         let even = PlacementInput(nodes: Self.zones)
@@ -56,7 +56,7 @@ import Testing
         #expect(Self.counts(kept) == ["a1": 1, "a2": 1, "b1": 2])
     }
 
-    @Test func respectsTheMostReplicasOfANode() throws {
+    @Test func respectsMaxReplicasPerNode() throws {
         let most = PlacementPreference(maxReplicasPerNode: 1)
         let four = Self.app(4) { $0.placementPreference = most }
         #expect(
@@ -76,7 +76,7 @@ import Testing
         }
     }
 
-    @Test func reservesMemoryOnceAndSharesCPUsLast() throws {
+    @Test func reservesMemoryAndOvercommitsCPUAsLastResort() throws {
         let nodes = [Self.node("small", memory: 1 << 30), Self.node("large", memory: 4 << 30)]
         let app = Self.app(3) { $0.resources.memory = 1 << 30 }
         let load = ["large": NodeLoad(slots: 1, memory: 2 << 30)]
@@ -107,7 +107,7 @@ import Testing
         #expect(Self.counts(placed) == ["a3": 2, "a1": 1])
     }
 
-    @Test func needsAPlatformOfTheImage() throws {
+    @Test func requiresNodeWithImagePlatform() throws {
         let nodes = [Self.node("x"), Self.node("arm", platform: "linux/arm64")]
         let input = PlacementInput(nodes: nodes, platforms: ["i": ["linux/arm64"]])
         #expect(Self.counts(try Placement.assign(Self.app(2), to: input)) == ["arm": 2])
@@ -148,14 +148,14 @@ import Testing
         #expect(load == NodeLoad(slots: 3, cpuMillis: .max, memory: .max))
     }
 
-    @Test func aNodeOfUnknownCapacityAndPlatformTakesAnyService() throws {
+    @Test func nodeWithUnknownCapacityAcceptsAnyService() throws {
         let app = Self.app(1) { $0.resources = Resources(cpuMillis: 64_000, memory: 1 << 50) }
         let input = PlacementInput(nodes: [Node(id: "n")], platforms: ["i": ["linux/s390x"]])
         #expect(try Placement.assign(app, to: input).entries.map(\.node) == ["n"])
     }
 
-    /// Memory that grows in place counts against what is promised, as that of a new replica does.
-    @Test func aReplicaThatGrowsNeedsTheMemory() throws {
+    /// A higher memory limit must fit in the node's unreserved memory, just as for a new replica.
+    @Test func raisingMemoryLimitRechecksCapacity() throws {
         func node(_ id: String) -> Node {
             Node(id: id, address: "", capacity: NodeCapacity(platform: "linux/amd64", cpuMillis: 1000, memory: 8 << 30))
         }
@@ -178,12 +178,12 @@ import Testing
         let bound = app(3 << 30, mounts: [Mount(source: "/data", destination: "/data")])
         let error = #expect(throws: PlacementErrors.self) { try Placement.assign(bound, to: input, keeping: previous) }
         #expect(error?.description.contains("full (") == true && error?.description.contains("free (") == false)
-        // What has not grown stays, however full its node is.
+        // A replica whose limit is unchanged stays, even if its node is overcommitted.
         input.before = app(3 << 30)
         #expect(try Placement.assign(bound, to: input, keeping: previous).entries.map(\.node) == ["full"])
     }
 
-    @Test func anErrorSaysWhyAPinnedNodeIsNotThere() {
+    @Test func errorExplainsWhyPinnedNodeIsUnavailable() {
         var service = Service(name: "s", image: "i")
         service.node = "gone"
         var input = PlacementInput(nodes: [Self.node("up")], unavailable: [Self.node("gone")])

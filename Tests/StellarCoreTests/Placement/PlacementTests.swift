@@ -48,7 +48,7 @@ import Testing
         #expect(assignment.count == app.slots.count)
     }
 
-    @Test func errorsNameTheServiceItsNeedsAndTheNodes() {
+    @Test func errorsListServiceConstraintsAndNodes() {
         let app = App(
             name: "x",
             services: [

@@ -6,7 +6,7 @@ import Testing
     private let start = ContinuousClock.now
     private let check = HealthCheck(probe: .tcp(port: 1), interval: .seconds(10), startPeriod: .seconds(5), retries: 3)
 
-    /// Checks one a second, `+` is healthy.
+    /// Runs one probe per second. In `findings`, `+` is a success and `-` is a failure.
     private func health(after findings: String, of check: HealthCheck? = nil) -> Health {
         var tracker = Tracker(check ?? self.check, start: start)
         for (second, finding) in findings.enumerated() {
@@ -19,18 +19,18 @@ import Testing
         ("", Health.starting), ("-", .starting), ("----+", .healthy), ("+--", .healthy), ("+---", .unhealthy),
         ("+--+--", .healthy), ("+---+", .healthy), ("+----", .unhealthy),
     ])
-    func findingsDecide(_ findings: String, _ health: Health) {
+    func probeResultsDetermineHealth(_ findings: String, _ health: Health) {
         #expect(self.health(after: findings) == health)
     }
 
-    /// However often it is checked: 5 s and three times 10 s.
-    @Test func aStartHasItsTime() {
+    /// The deadline is 5 s + 3 × 10 s, regardless of how often probes run.
+    @Test func staysStartingUntilStartupDeadline() {
         #expect(health(after: String(repeating: "-", count: 34)) == .starting)
         #expect(health(after: String(repeating: "-", count: 35)) == .unhealthy)
         #expect(health(after: String(repeating: "-", count: 36) + "+") == .healthy)
     }
 
-    @Test func aStartIsCheckedMoreOften() {
+    @Test func probesUseStartIntervalWhileStarting() {
         var tracker = Tracker(check, start: start)
         #expect(tracker.pause == .seconds(1))
         tracker.checked(isHealthy: true, now: start)
@@ -41,7 +41,7 @@ import Testing
     }
 
     /// After a restart of the daemon.
-    @Test func whatIsKnownHolds() {
+    @Test func resumesFromPreviousHealth() {
         var tracker = Tracker(check, start: start, health: .healthy)
         tracker.checked(isHealthy: false, now: start)
         #expect(tracker.health == .healthy && tracker.pause == .seconds(10))

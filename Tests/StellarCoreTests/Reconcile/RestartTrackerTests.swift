@@ -30,27 +30,27 @@ struct TestInstant: InstantProtocol {
         }
     }
 
-    @Test func waitDoublesUpToTheLongest() {
+    @Test func delayDoublesUpToMaxDelay() {
         let waits = Self.waits(.always, runs: Array(repeating: 0.1, count: 9))
         #expect(waits == [1, 2, 4, 8, 16, 32, 60, 60, 60].map { .seconds($0) })
     }
 
     /// The daemon was started again between two runs.
     @Test(arguments: [(0, 1), (1, 2), (3, 8), (6, 60), (1_000_000, 60)] as [(Int, Int)])
-    func waitGoesOnWhereAnEarlierTrackerWas(restarts: Int, seconds: Int) {
+    func backoffResumesFromSavedCounts(restarts: Int, seconds: Int) {
         var tracker = Tracker(policy: .always, restartsInARow: restarts, restarts: restarts)
         tracker.started(at: Self.at(0))
         #expect(tracker.exited(.init(status: 1), at: Self.at(0)) == .restart(at: Self.at(Double(seconds))))
         #expect(tracker.restarts == restarts + 1)
     }
 
-    @Test func stableRunResetsTheWait() {
+    @Test func stableRunResetsRestartDelay() {
         #expect(Self.waits(.always, runs: [0, 0, 0, 10, 0]) == [1, 2, 4, 1, 2].map { .seconds($0) })
         // Nine seconds are not stable, and neither is a run shorter than the wait before it.
         #expect(Self.waits(.always, runs: [0, 9.9, 0, 0, 0, 15, 32]) == [1, 2, 4, 8, 16, 32, 1].map { .seconds($0) })
     }
 
-    @Test func givesUpAfterTheMostRetries() {
+    @Test func givesUpAfterMaxRetries() {
         let policy = RestartPolicy(condition: .onFailure, maxRetries: 2)
         #expect(Self.waits(policy, runs: [0, 0, 0]) == [.seconds(1), .seconds(2), nil])
         #expect(

@@ -6,7 +6,7 @@ import Testing
     static let service = Service(name: "s", image: "docker.io/library/redis:alpine")
     static let hash = SpecificationHash(of: service)
 
-    @Test func theTagOfAnImageWithADigestDoesNotCount() {
+    @Test func hashIgnoresTagWhenImageHasDigest() {
         func hash(_ image: String) -> SpecificationHash { SpecificationHash(of: Service(name: "s", image: image)) }
         let digest = "@sha256:" + String(repeating: "a", count: 64)
         #expect(hash("docker.io/x/y:1" + digest) == hash("docker.io/x/y:2" + digest))

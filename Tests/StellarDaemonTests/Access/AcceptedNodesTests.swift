@@ -16,7 +16,7 @@ import Testing
 
     init() { accepted = AcceptedNodes { [store] in store.revision.load(ordering: .relaxed) } }
 
-    @Test func aNodeIsKnownUntilTheStoreChanges() {
+    @Test func cachesNodeCertificateUntilStoreChanges() {
         #expect(accepted.role(of: "a") { .node } == .node)
         #expect(accepted.role(of: "a") { nil } == .node)
         #expect(accepted.role(of: "b") { nil } == nil)
@@ -24,13 +24,13 @@ import Testing
         #expect(accepted.role(of: "a") { nil } == nil)
     }
 
-    /// It can expire while the store stays the same.
-    @Test func aLoginIsCheckedEachTime() {
+    /// A login can expire without any change to the store.
+    @Test func doesNotCacheLoginCertificates() {
         #expect(accepted.role(of: "a") { .admin } == .admin)
         #expect(accepted.role(of: "a") { nil } == nil)
     }
 
-    @Test func aRevocationDuringTheCheckCountsForTheNextCall() {
+    @Test func revocationDuringCheckAppliesToNextCall() {
         let first = accepted.role(of: "a") {
             store.change()
             #expect(accepted.role(of: "b") { .node } == .node)
@@ -40,7 +40,7 @@ import Testing
         #expect(accepted.role(of: "a") { nil } == nil)
     }
 
-    @Test func furtherCertificatesAreNotKept() {
+    @Test func cacheStopsGrowingAtCapacity() {
         for number in 0...AcceptedNodes.capacity { #expect(accepted.role(of: "\(number)") { .node } == .node) }
         #expect(accepted.role(of: "0") { nil } == .node)
         #expect(accepted.role(of: "\(AcceptedNodes.capacity)") { nil } == nil)

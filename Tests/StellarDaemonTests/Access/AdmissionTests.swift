@@ -9,9 +9,9 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// Tokens, codes, and what the role deploy may not do.
+/// Tests tokens, admission codes, and the limits of the `deploy` role.
 @Suite struct AdmissionTests {
-    @Test func aTokenIsReadAsItWasWritten() throws {
+    @Test func joinTokenRoundTrips() throws {
         let authority = try CertificateAuthority.make(cluster: "c1")
         let token = JoinToken(authority: authority)
         #expect(token.text.count == 62)
@@ -21,8 +21,8 @@ import Testing
         #expect(!token.text.contains(token.hash.hexadecimal))
     }
 
-    /// A token of the authority before, rewritten for the present one.
-    @Test func aTokenEndsWithItsAuthority() throws {
+    /// Uses a token of the previous CA that was rewritten for the current one.
+    @Test func tokenIsInvalidAfterCARotation() throws {
         let (old, new) = (try CertificateAuthority.make(cluster: "c1"), try CertificateAuthority.make(cluster: "c1"))
         let token = JoinToken(authority: old)
         let known = try #require(Base32.bytes(token.text.dropFirst(5).dropLast()))
@@ -32,7 +32,7 @@ import Testing
         #expect(forged.hash != token.hash)
     }
 
-    @Test func aWrongLetterIsFound() throws {
+    @Test func detectsTyposInToken() throws {
         let text = Array(JoinToken(authority: try CertificateAuthority.make(cluster: "c1")).text)
         var found = 0
         for index in 5..<text.count {
@@ -40,7 +40,7 @@ import Testing
             wrong[index] = text[index] == "7" ? "8" : "7"
             if (try? JoinToken(String(wrong))) == nil { found += 1 }
         }
-        // One of 32 wrong letters has the same last letter.
+        // One in 32 typos produces the same check character.
         #expect(found > 45)
         for other in [
             "", "stl1-", "stl1-0", String(text.dropLast()), String(text) + "0", "stl2-" + String(text.dropFirst(5)),
@@ -49,14 +49,14 @@ import Testing
         }
     }
 
-    @Test func base32IsReadAsPeopleTypeIt() {
+    @Test func base32AcceptsHandTypedInput() {
         #expect(Base32.text([0xff, 0, 0x12, 0x34, 0x56]) == "zw014d2p")
         #expect(Base32.bytes("ZWOI4D2P") == [0xff, 0, 0x12, 0x34, 0x56])
         #expect(Base32.bytes("u") == nil)
         #expect(Base32.bytes("") == [])
     }
 
-    @Test func nonsenseEndsInErrors() {
+    @Test func malformedInputIsRejected() {
         var random = SplitMix64(seed: 7)
         for _ in 0..<2000 {
             let bytes = (0..<Int.random(in: 0...140, using: &random)).map { _ in
@@ -68,8 +68,8 @@ import Testing
         }
     }
 
-    /// Someone between the two sides has another key, another authority, or both.
-    @Test func theCodeCoversKeyAuthorityAndNonces() throws {
+    /// A man in the middle has a different key, a different CA, or both.
+    @Test func admissionCodeDependsOnKeyCAAndNonces() throws {
         let (authority, other) = (
             try CertificateAuthority.make(cluster: "c1"), try CertificateAuthority.make(cluster: "c1")
         )
@@ -95,7 +95,7 @@ import Testing
         ("shop", "Login.bank.org", true), ("shop", "shop.org", false), ("*", "login.bank.org", false),
         ("shop", "Had.bank.org", false),
     ])
-    func aLoginTakesNoNameBelowTheWildcardOfAnotherApp(pattern: String, host: String, isRefused: Bool) {
+    func rejectsHostUnderAnotherAppsWildcard(pattern: String, host: String, isRefused: Bool) {
         func app(_ name: String, _ host: String) -> App {
             var service = Service(name: "web", image: "web")
             service.endpoints = [endpoint { _ in }]
@@ -118,7 +118,7 @@ import Testing
         #expect(((try? Permissions().checkHosts(of: app("shop", host), among: apps, by: caller)) == nil) == isRefused)
     }
 
-    @Test func nothingShownBetraysASecret() {
+    @Test func redactedOutputContainsNoSecrets() {
         let container = RuntimeContainer.with { container in
             container.labels = ["tier": "front"]
             container.extensions = ["stellar.io/extensions/Hash": .init()]
@@ -131,7 +131,7 @@ import Testing
         #expect(!app.withoutOutput.textFormatString().contains("secret"))
     }
 
-    @Test func deployCannotMakeItselfRoot() {
+    @Test func deployRoleCannotEscalateToRoot() {
         #expect(!isRefused { _ in })
         #expect(isRefused { $0.api = .view })
         #expect(isRefused { $0.privileged = true })
@@ -149,7 +149,7 @@ import Testing
     }
 
     @Test(arguments: ["/dev", "//dev/./pts/", "/dev/shm/link", "/proc", "/proc/sys", "/sys", "/sys/fs/cgroup"])
-    func deployMountsNothingOverTheKernelsDirectories(destination: String) {
+    func deployRoleCannotMountOverKernelDirectories(destination: String) {
         #expect(isRefused { $0.volumes = [Volume(name: "data", destination: destination)] })
         #expect(isRefused { $0.mounts = [Mount(type: "tmpfs", destination: destination)] })
         #expect(isRefused({ $0.mounts = [Mount(source: "/srv", destination: destination)] }, mounts: ["/srv"]))
@@ -157,7 +157,7 @@ import Testing
         #expect(!isRefused { $0.mounts = [Mount(type: "tmpfs", destination: "/dev/shm/")] })
     }
 
-    @Test func deployMountsOnlyWhatIsAllowed() {
+    @Test func deployRoleMountsOnlyAllowedPaths() {
         func isRefused(_ source: String) -> Bool {
             self.isRefused({ $0.mounts = [Mount(source: source, destination: "/d")] }, mounts: ["/srv/apps/"])
         }
@@ -167,7 +167,7 @@ import Testing
         #expect(isRefused("/srv/apps/shop"))
     }
 
-    @Test func viewSeesNoEnvironment() throws {
+    @Test func viewRoleCannotSeeEnvironment() throws {
         var service = Service.sample("web")
         service.process.env = ["PASSWORD=secret"]
         let container = RuntimeContainer.with {
@@ -188,7 +188,7 @@ import Testing
         return endpoint
     }
 
-    @Test func viewSeesNoPasswordsAndHeaders() throws {
+    @Test func viewRoleCannotSeePasswordsOrHeaders() throws {
         var service = Service.sample("web")
         let secret = ["a": "secret"]
         let users = ["a": "$2a$14$secret" + String(repeating: "x", count: 47)]
@@ -213,7 +213,7 @@ import Testing
         #expect(try !(app.withoutSecrets.serializedBytes() as [UInt8]).contains("secret".utf8))
     }
 
-    @Test func aFloodOfOneAddressBlocksNoOther() {
+    @Test func joinRateLimitIsPerAddress() {
         var rate = JoinRate()
         let now = ContinuousClock.now
         let flood = (0..<5000).count { _ in rate.allows("a", now: now) }

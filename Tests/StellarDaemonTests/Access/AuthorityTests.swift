@@ -9,9 +9,9 @@ import Testing
 @testable import StellarDaemon
 @testable import StellarState
 
-/// The cluster's own certificates, with OpenSSL.
+/// Tests the cluster's CA and certificates, using OpenSSL.
 @Suite struct AuthorityTests {
-    @Test func aNodeFoundsAClusterAndFindsItselfAgain() async throws {
+    @Test func createsClusterAndReloadsIdentity() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/pki"
             #expect(try NodeIdentity(in: path) == nil)
@@ -23,7 +23,7 @@ import Testing
         }
     }
 
-    @Test func aDamagedFileIsNamed() async throws {
+    @Test func errorNamesDamagedIdentityFile() async throws {
         try await TemporaryDirectory.with { directory in
             let path = "\(directory)/pki"
             _ = try NodeIdentity.found(node: "a", in: path)
@@ -32,8 +32,8 @@ import Testing
         }
     }
 
-    /// What a stranger sends as its key.
-    @Test func onlyKeysOfP256HaveCertificates() throws {
+    /// The public key comes from an unauthenticated client.
+    @Test func issuesCertificatesOnlyForP256Keys() throws {
         let authority = try CertificateAuthority.make(cluster: "c1")
         let owner = AccessIdentity(cluster: "c1", role: .node, name: "a")
         let good = try KeyPair().publicKey
@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    /// A node of one cluster is nobody in another, and each node is only itself.
+    /// A node's certificate is valid only in its own cluster and for its own name.
     @Test func nodesVerifyEachOtherByName() async throws {
         try await TemporaryDirectory.with { directory in
             let one = try NodeIdentity.found(node: "a", in: "\(directory)/a")
@@ -94,7 +94,7 @@ import Testing
         }
     }
 
-    @Test func aCertificateIsRenewedAtTwoThirdsByTheClocksOfMostNodes() {
+    @Test func renewsAtTwoThirdsOfLifetimeByMedianClock() {
         func isDue(day: Int64, others: [Int64] = []) -> Bool {
             CertificateTime(own: day * 86_400, offsets: others.map { .seconds(($0 - day) * 86_400) }).isDue(
                 130 * 86_400
@@ -102,11 +102,11 @@ import Testing
         }
         #expect(!isDue(day: 100) && !isDue(day: 119) && isDue(day: 120) && isDue(day: 500))
         #expect(!isDue(day: 900, others: [100, 100]) && isDue(day: 0, others: [120]))
-        // It ends too late, or this clock is wrong.
+        // Either the certificate expires implausibly late, or this clock is wrong.
         #expect(!isDue(day: 0) && isDue(day: 0, others: [0]))
     }
 
-    @Test func aProofHoldsForOneNameHostAndMetadata() throws {
+    @Test func keyProofIsBoundToNameHostAndMetadata() throws {
         let (key, host) = (try KeyPair(), try #require(WireAddress(text: "10.0.0.1")))
         let announcement = NodeAnnouncement(address: "10.0.0.1:9000")
         let plain = try announcement.metadata().bytes

@@ -8,13 +8,13 @@ import Testing
 
 @testable import StellarDaemon
 
-/// A new host asks an attacker that pretends to be a node.
+/// Tests a new node that tries to join through an attacker who impersonates a cluster node.
 @Suite(.timeLimit(.minutes(5)))
 struct FalseNodeTests {
     /// The attacker sends two nonces.
     ///
-    /// - Parameter real: the authority of the host's token; the attacker announces it before its own.
-    /// - Returns: why the host gave up.
+    /// - Parameter real: The CA of the new node's token. The attacker announces it before its own.
+    /// - Returns: The error with which the new node gave up.
     private func attack(real: CertificateAuthority?) async throws -> RPCError {
         try await TemporaryDirectory.with { directory in
             let attacker = try NodeIdentity.found(node: "a", in: "\(directory)/attacker")
@@ -36,7 +36,7 @@ struct FalseNodeTests {
             let service = RPCService(name: StellarMethods.Access.serviceName, methods: methods)
             let server = RPCServer(services: [service], configuration: .init(tls: attacker.server))
             let address = try await server.bind(.tcp(host: "127.0.0.1", port: 0))
-            let entry = ClusterEntry(
+            let entry = ClusterJoiner(
                 node: "new",
                 addresses: [],
                 token: real.map { JoinToken(authority: $0) },
@@ -50,11 +50,11 @@ struct FalseNodeTests {
         }
     }
 
-    @Test func aFalseNodeDoesNotGetTheToken() async throws {
+    @Test func impostorDoesNotReceiveToken() async throws {
         #expect(try await attack(real: .make(cluster: "c1")).tls?.code == .untrusted)
     }
 
-    @Test func aFalseNodeCannotChooseTheCode() async throws {
+    @Test func impostorCannotChooseAdmissionCode() async throws {
         #expect(try await attack(real: nil).code == .aborted)
     }
 }

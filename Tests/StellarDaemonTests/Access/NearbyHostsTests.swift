@@ -4,7 +4,7 @@ import Testing
 
 @testable import StellarDaemon
 
-/// Which callers the admission window is for.
+/// Tests which callers the admission window applies to.
 struct NearbyHostsTests {
     private static let own: [AddressDetection.Candidate] = [
         .init(interface: "lo", address: IPv4Address(127, 0, 0, 1), prefixLength: 8),
@@ -18,7 +18,7 @@ struct NearbyHostsTests {
         arguments: [
             ("10.0.0.2", "10.0.0.1", nil, true), ("10.0.1.2", "10.0.0.1", nil, false),
             ("[::ffff:10.0.0.2]", "[::ffff:10.0.0.1]", nil, true),
-            // Users of this host, also where the kernel does not say who they are.
+            // Local users, including those that the kernel cannot identify.
             ("10.0.0.1", "10.0.0.1", 0, true), ("10.0.0.1", "10.0.0.1", 1000, false),
             ("10.0.0.1", "10.0.0.1", nil, false),
             ("127.0.0.2", "10.0.0.1", 1000, false), ("127.0.0.2", "127.0.0.1", nil, false),
@@ -27,7 +27,7 @@ struct NearbyHostsTests {
             ("10.99.0.2", "10.0.0.1", nil, false),
         ] as [(String, String, UInt32?, Bool)]
     )
-    func onlyNeighboursAndRootAreNear(client: String, server: String, user: UInt32?, isNear: Bool) {
+    func windowAppliesOnlyToLocalSubnetAndRoot(client: String, server: String, user: UInt32?, isNear: Bool) {
         let caller = Caller.tls(
             .init(client: "\(client):41000", server: "\(server):9000", user: user),
             certificate: nil

@@ -9,7 +9,7 @@ import Testing
 @testable import StellarSimulator
 @testable import StellarState
 
-/// The role deploy acts through a node that has not seen what an admin did.
+/// Tests a `deploy` login that acts through a node that has not yet seen an admin's change.
 @Suite(.timeLimit(.minutes(10)))
 struct StaleAccessTests {
     private let volume = VolumeID(app: "agent", name: "data")
@@ -42,7 +42,7 @@ struct StaleAccessTests {
         }
     }
 
-    @Test func theNodeOfAMarkedVolumeDoesNotMountItForDeploy() async throws {
+    @Test func adminOnlyVolumeIsNotMountedForDeployRole() async throws {
         try await FakeNodes.withGossip { nodes in
             let node = try nodes["n1"]
             var app = app(privileged: false)

@@ -82,7 +82,7 @@ struct GossipNodeTests {
         }
     }
 
-    @Test func keysChangeWhileNodesGossip() async throws {
+    @Test func keyRotationDoesNotInterruptGossip() async throws {
         let old = try #require(GossipKey([UInt8](repeating: 1, count: 16)))
         let new = try #require(GossipKey([UInt8](repeating: 2, count: 32)))
         var first = NodeBench.configuration("a")
@@ -231,7 +231,7 @@ struct GossipNodeTests {
         }
     }
 
-    @Test func takenPortIsNamed() async throws {
+    @Test func startFailsOnPortConflict() async throws {
         try await NodeBench.with(NodeBench.configuration("a")) { _, endpoint in
             var other = NodeBench.configuration("b")
             other.bind = endpoint
@@ -248,7 +248,7 @@ struct GossipNodeTests {
         #expect(error.code == .addressMissing && error.message.contains("192.0.2.1"))
     }
 
-    @Test func invalidConfigurationIsNamed() {
+    @Test func invalidConfigurationIsRejected() {
         func message(_ change: (inout GossipNodeConfiguration) -> Void) -> String {
             var configuration = NodeBench.configuration("a")
             change(&configuration)
@@ -267,7 +267,7 @@ struct GossipNodeTests {
         #expect(message { _ in }.isEmpty)
     }
 
-    @Test func othersGetTheAdvertisedAddress() async throws {
+    @Test func peersSeeAdvertisedAddress() async throws {
         var translated = NodeBench.configuration("a")
         translated.advertise = GossipEndpoint(address: try #require(WireAddress(text: "127.0.0.2")), port: 0)
         translated.bind.address = .wildcard

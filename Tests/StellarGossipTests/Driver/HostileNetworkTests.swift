@@ -4,7 +4,7 @@ import Testing
 
 @testable import StellarGossip
 
-/// Strangers and invalid peers: they are named in the log and counted, and do not affect the other nodes.
+/// Invalid and unauthenticated peers are logged and counted, and do not affect other nodes.
 struct HostileNetworkTests {
     /// Both nodes look for the other, and neither accepts it.
     private func strangers(
@@ -85,7 +85,7 @@ struct HostileNetworkTests {
     }
 
     /// Every kind of error of sending: no route, no permission (a broadcast), not an address of a host.
-    @Test func failedSendsStopNothing() async throws {
+    @Test func sendErrorsDoNotStopTheNode() async throws {
         var configuration = NodeBench.configuration("a")
         configuration.gossip.suspicionMaximumMultiplier = 1
         try await NodeBench.with(configuration) { a, endpoint in
@@ -140,7 +140,7 @@ struct HostileNetworkTests {
         let log = CapturedLog()
         try await NodeBench.with(configuration, log: log) { a, endpoint in
             var streams: [any Channel] = []
-            // Again, if the machine was so busy that the first ones ended before the last one began.
+            // Retry, because on a busy host the first streams may time out before the last one opens.
             try await eventually("those beyond 128 are closed") {
                 streams += try await withThrowingTaskGroup { group in
                     for _ in 0..<200 { group.addTask { try await NodeBench.connect(to: endpoint) } }
@@ -188,7 +188,7 @@ struct DropLogTests {
         #expect(isLoggedAgain)
     }
 
-    @Test func linesOfStrangersAreLimited() {
+    @Test func dropLoggingIsRateLimited() {
         var log = DropLog()
         var now = GossipTime(nanoseconds: 0)
         var lines = 0
@@ -201,7 +201,7 @@ struct DropLogTests {
 }
 
 struct GossipFeedTests {
-    @Test func slowReaderLosesTheOldestAndGetsTheirNumber() async {
+    @Test func slowReaderGetsCountOfMissedEvents() async {
         let readers = GossipReaders<Int>()
         var iterator = readers.feed().makeAsyncIterator()
         for number in 0..<GossipFeed<Int>.limit + 5 { readers.push(number) }

@@ -17,7 +17,7 @@ struct BroadcastQueueTests {
         #expect(queue.take(overhead: 2, space: 12, transmitLimit: 3).messages.map(\.count) == [10])
     }
 
-    @Test func eachMessageIsSentAsOftenAsTheLimitSays() {
+    @Test func messagesAreSentUpToTransmitLimit() {
         var queue = BroadcastQueue(limit: 10_000)
         queue.insert(message(10), about: "a")
         #expect(queue.take(overhead: 0, space: 100, transmitLimit: 2).finished == [])

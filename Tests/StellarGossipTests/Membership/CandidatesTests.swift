@@ -11,7 +11,7 @@ import Testing
         bench.machine.receive(message, from: Bench.endpoint(9), now: bench.now, using: &bench.random)
     }
 
-    @Test func aNodeIsAMemberWhenItAnswers() throws {
+    @Test func candidateIsAdmittedOnAcknowledgement() throws {
         var bench = Bench()
         Self.name(&bench, Bench.alive("b", 5))
         #expect(bench.machine.member(named: "b") == nil && bench.machine.localState(isJoin: false).nodes.count == 1)
@@ -21,7 +21,7 @@ import Testing
         #expect(bench.machine.member(named: "b")?.incarnation == 5 && bench.machine.candidates.isEmpty)
     }
 
-    @Test func aNodeThatPingsIsAMember() {
+    @Test func candidateIsAdmittedOnIncomingPing() {
         var bench = Bench()
         Self.name(&bench, Bench.alive("b", 1))
         var ping = Ping(sequence: 7, node: "me")
@@ -33,7 +33,7 @@ import Testing
         #expect(bench.machine.member(named: "b") != nil)
     }
 
-    @Test func aNodeThatNeverAnswersLeavesNothing() {
+    @Test func unresponsiveCandidateIsDiscarded() {
         var bench = Bench()
         bench.receive(Bench.alive("real", 1, at: 9))
         Self.name(&bench, Bench.alive("invented", 1))
@@ -62,7 +62,7 @@ import Testing
     }
 
     /// Datagrams to it are lost.
-    @Test func aNodeThatAnswersOnAStreamIsAMember() {
+    @Test func candidateIsAdmittedOnTCPAcknowledgement() {
         var bench = Bench()
         Self.name(&bench, Bench.alive("b", 1))
         bench.pass(.milliseconds(1100))
@@ -71,7 +71,7 @@ import Testing
         #expect(Bench.names(bench.pass(.milliseconds(500))) == ["joined b"])
     }
 
-    @Test func inventedNodesDelayNoProbe() throws {
+    @Test func forgedNodesDoNotDelayProbes() throws {
         var bench = Bench()
         bench.receive(Bench.alive("b", 1))
         for number in 0..<20_000 { Self.name(&bench, Bench.alive("invented \(number)", 1, at: 3)) }

@@ -7,7 +7,7 @@ import Testing
 struct ClaimsTests {
     private typealias Bench = MembershipBench
 
-    @Test func laterIncarnationWinsAndOfEqualOnesTheWorseState() {
+    @Test func higherIncarnationWinsThenWorseState() {
         var bench = Bench()
         #expect(Bench.names(bench.receive(Bench.alive("b", 5))) == ["joined b"])
         #expect(bench.receive(Bench.alive("b", 5)).isEmpty && bench.receive(Bench.alive("b", 4)).isEmpty)
@@ -94,7 +94,7 @@ struct ClaimsTests {
         }
     }
 
-    /// After the highest number comes the lowest, so that no forged message is final.
+    /// Incarnations wrap around, so every forged message can be refuted.
     @Test func everyIncarnationHasASuccessor() {
         var bench = Bench()
         for accused in [UInt32(1) << 31, .max - 1, .max, 1 << 30, (1 << 31) - 1] {
@@ -115,7 +115,7 @@ struct ClaimsTests {
         [0, 0, 0, 0], [0, 1, 2, 3], [224, 0, 0, 1], [239, 255, 0, 1], [255, 255, 255, 255],
         [UInt8](repeating: 0, count: 16), [0xFF, 2] + [UInt8](repeating: 0, count: 13) + [1],
     ])
-    func addressOfNoHostIsRefused(address: [UInt8]) {
+    func nonUnicastAddressIsRejected(address: [UInt8]) {
         var bench = Bench()
         let address = WireAddress(address) ?? .none
         #expect(bench.receive(.alive(Alive(node: "b", incarnation: 1, address: address, port: 1))).isEmpty)
@@ -123,7 +123,7 @@ struct ClaimsTests {
     }
 
     /// Peers know the node from before its restart, with other metadata and a higher incarnation.
-    @Test func restartedNodeOverrulesItsEarlierLife() {
+    @Test func restartedNodeRefutesItsStaleState() {
         var bench = Bench()
         bench.receive(Bench.alive("me", 7, at: 1, metadata: [9]))
         #expect(bench.machine.own.incarnation == 8 && bench.machine.own.metadata.isEmpty)
@@ -157,7 +157,7 @@ struct ClaimsTests {
     }
 
     /// The claims of one restart arrive in any order, and the old address may be declared dead in between.
-    @Test func claimThatBeganAContestDoesNotReplaceALaterOne() {
+    @Test func staleConflictDoesNotOverwriteNewerClaim() {
         var bench = Bench()
         bench.receive(Bench.alive("b", 1))
         _ = bench.contest(Bench.alive("b", 2, at: 3), answering: [3])
@@ -176,7 +176,7 @@ struct ClaimsTests {
     }
 
     @Test(arguments: [[], [2]] as [[UInt8]])
-    func addressWhereNobodyAnswersIsNotAccepted(answering: [UInt8]) {
+    func unresponsiveAddressCannotClaimName(answering: [UInt8]) {
         var bench = Bench()
         bench.receive(Bench.alive("b", 5))
         #expect(bench.contest(Bench.alive("b", 9, at: 3), answering: answering).isEmpty)
@@ -184,7 +184,7 @@ struct ClaimsTests {
         #expect(bench.machine.member(named: "b")?.endpoint == Bench.endpoint(2))
     }
 
-    @Test func withoutReclaimingADeadNodeKeepsItsNameAsInMemberlist() {
+    @Test func deadNodeKeepsNameIfReclaimIsDisabled() {
         var configuration = GossipConfiguration.lan
         configuration.reclaimAfter = nil
         var bench = Bench(configuration)
@@ -197,7 +197,7 @@ struct ClaimsTests {
         #expect(Bench.names(bench.receive(Bench.alive("c", 1, at: 5))) == ["joined c"])
     }
 
-    @Test func deadNodesAreForgottenAfterTheirTime() {
+    @Test func deadNodesExpire() {
         var bench = Bench()
         bench.receive(Bench.alive("b", 1))
         bench.receive(Bench.alive("c", 1, at: 3))
@@ -227,7 +227,7 @@ struct ClaimsTests {
         #expect(bench.machine.members.count == 1)
     }
 
-    @Test func leaveMessageIsSentOftenEnough() {
+    @Test func leaveMessageIsRetransmitted() {
         var bench = Bench()
         bench.receive(Bench.alive("b", 1))
         bench.machine.leave(now: bench.now)
@@ -241,7 +241,7 @@ struct ClaimsTests {
         #expect(Bench.names(alone.events()).contains("leave sent"))
     }
 
-    @Test func aClaimThatTheApplicationRefusesChangesNothing() {
+    @Test func claimRejectedByApplicationIsIgnored() {
         var bench = Bench()
         bench.receive(Bench.alive("b", 1))
         bench.machine.accepts = { _ in false }

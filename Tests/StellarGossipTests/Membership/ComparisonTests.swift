@@ -47,7 +47,7 @@ import Testing
         #expect(exchanged == compared)
     }
 
-    @Test func onlyTheSameListIsConfirmedAndNotInAFlood() {
+    @Test func checksumConfirmationRequiresMatchAndIsRateLimited() {
         var bench = bench()
         func confirms(_ view: UInt32, after pause: Duration) -> Bool {
             bench.now = bench.now + pause

@@ -16,7 +16,7 @@ struct FormulasTests {
     }
 
     @Test(arguments: [(1, 30), (32, 30), (33, 60), (64, 60), (65, 90), (128, 90)])
-    func pushPullsGetRarerAbove32(nodes: Int, seconds: Int) {
+    func pushPullIntervalGrowsAbove32Nodes(nodes: Int, seconds: Int) {
         #expect(Formulas.pushPullInterval(.seconds(30), nodes: nodes) == .seconds(seconds))
     }
 

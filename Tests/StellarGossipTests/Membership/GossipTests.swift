@@ -21,7 +21,7 @@ struct GossipTests {
     }
 
     /// A dead node may not know that it was declared dead; a left one knows.
-    @Test func deadNodesGetNewsForAWhileAndLeftNodesDoNot() {
+    @Test func gossipGoesToRecentlyDeadButNotLeftNodes() {
         var configuration = GossipConfiguration.lan
         // Neither probes nor a sleep: only gossip sends.
         configuration.probeInterval = .seconds(3600)
@@ -64,7 +64,7 @@ struct GossipTests {
     }
 
     /// Version 1 of the protocol has no ports, and an alive message may come without versions.
-    @Test func aliveMessageWithoutPortAndVersionsGetsThoseOfThisNode() {
+    @Test func missingPortAndVersionsDefaultToLocalValues() {
         var bench = Bench()
         let claim = Alive(node: "b", incarnation: 1, address: Bench.endpoint(2).address, port: 0, versions: nil)
         bench.receive(.alive(claim))

@@ -3,11 +3,11 @@ import Testing
 
 @testable import StellarGossip
 
-/// Closer looks at a node that seems to be gone.
+/// Fast failure detection based on nacks and TCP connection results.
 struct InquiryTests {
     private typealias Bench = MembershipBench
 
-    /// A machine that knows eight others, in the middle of a probe that was not answered: helpers and a stream are under way.
+    /// Returns a machine with an unanswered probe whose indirect pings and TCP ping are in flight.
     private static func probing(_ others: Int = 8) throws -> (bench: MembershipBench, probe: MembershipMachine.Probe) {
         var bench = Bench()
         for number in 0..<others { bench.receive(Bench.alive("n\(number)", 1, at: UInt8(number + 2))) }
@@ -27,7 +27,7 @@ struct InquiryTests {
         bench.machine.member(named: probe.name)?.state
     }
 
-    @Test func lostMachineIsDeadTwoIntervalsAfterThePing() throws {
+    @Test func unreachableHostIsDeclaredDeadAfterTwoIntervals() throws {
         var (bench, probe) = try Self.probing()
         _ = Self.nacks(3, probe.sequence, &bench)
         bench.jump(probe.end - bench.now)
@@ -47,8 +47,8 @@ struct InquiryTests {
         #expect(bench.now - probe.sent == bench.machine.configuration.probeInterval * 2)
     }
 
-    /// Two of three helpers and a kernel that refuses: the third helper may be dead, too.
-    @Test func nodeWhoseMachineRefusesConnectionsIsDeadAtOnce() throws {
+    /// Two of three nacks and a refused connection are enough, because the third helper may be dead too.
+    @Test func refusedConnectionDeclaresNodeDeadImmediately() throws {
         var (bench, probe) = try Self.probing()
         bench.machine.streamConnected(sequence: probe.sequence, false, now: bench.now)
         #expect(Self.nacks(1, probe.sequence, &bench).isEmpty)
@@ -56,7 +56,7 @@ struct InquiryTests {
         #expect(bench.machine.probe == nil && bench.now < probe.end)
     }
 
-    @Test func eachOtherNodeGetsTheDeathAtOnce() throws {
+    @Test func deathIsReportedDirectlyToAllMembers() throws {
         var (bench, probe) = try Self.probing()
         _ = Self.nacks(3, probe.sequence, &bench)
         let target = try #require(bench.machine.member(named: probe.name))
@@ -68,7 +68,7 @@ struct InquiryTests {
         #expect(Set(receivers).count == 7 && !receivers.contains(target.endpoint))
     }
 
-    @Test func refusalAfterTheNacksCountsTheSame() throws {
+    @Test func refusalAfterNacksDeclaresNodeDead() throws {
         var (bench, probe) = try Self.probing()
         _ = Self.nacks(3, probe.sequence, &bench)
         bench.machine.streamConnected(sequence: probe.sequence, false, now: bench.now)
@@ -76,7 +76,7 @@ struct InquiryTests {
     }
 
     /// Its kernel accepts connections: the process is slow, or paused.
-    @Test func pausedNodeHasAWholeSuspicion() throws {
+    @Test func pausedNodeGetsFullSuspicionTimeout() throws {
         var (bench, probe) = try Self.probing()
         _ = Self.nacks(3, probe.sequence, &bench)
         bench.machine.streamConnected(sequence: probe.sequence, true, now: bench.now)
@@ -84,9 +84,9 @@ struct InquiryTests {
         #expect(Self.state(bench, probe) == .suspect && bench.machine.inquiry == nil)
     }
 
-    /// Silent helpers: it may be this node that is cut off.
+    /// If the helpers are silent, this node may be the one that is cut off.
     @Test(arguments: [0, 1])
-    func withoutMostHelpersThereIsNoShortCut(nacks: Int) throws {
+    func fastDetectionRequiresMajorityOfNacks(nacks: Int) throws {
         var (bench, probe) = try Self.probing()
         _ = Self.nacks(nacks, probe.sequence, &bench)
         bench.jump(probe.end - bench.now)
@@ -97,7 +97,7 @@ struct InquiryTests {
         case acknowledgement, stream, connection, refutation, silentHelpers
     }
 
-    /// Whatever shows that the node lives, or that this one is cut off, leaves the suspicion its time.
+    /// Any sign that the target is alive, or that this node is cut off, restores the normal suspicion timeout.
     @Test(arguments: Sign.allCases)
     func anySignOfLifeEndsTheInquiry(sign: Sign) throws {
         var (bench, probe) = try Self.probing()
@@ -119,9 +119,9 @@ struct InquiryTests {
         #expect(bench.machine.inquiry == nil)
     }
 
-    /// Of two nodes, each has only the kernel of the other one.
+    /// In a two-node cluster there are no helpers, so only a refused connection counts as evidence.
     @Test(arguments: [true, false])
-    func withoutHelpersTheKernelHasToSaySo(isRefused: Bool) throws {
+    func fastDetectionWithoutHelpersRequiresRefusedConnection(isRefused: Bool) throws {
         var (bench, probe) = try Self.probing(1)
         if isRefused { bench.machine.streamConnected(sequence: probe.sequence, false, now: bench.now) }
         #expect(Self.state(bench, probe) == .alive)

@@ -87,7 +87,7 @@ struct MembershipBench {
         }
     }
 
-    /// Another address claims a name; of the addresses that get a ping those in `answering` answer.
+    /// Starts a name conflict in which only the addresses in `answering` acknowledge their pings.
     mutating func contest(_ claim: GossipMessage, answering: [UInt8]) -> [GossipEvent] {
         machine.receive(claim, from: Self.endpoint(9), now: now, using: &random)
         var events: [GossipEvent] = []

@@ -154,7 +154,7 @@ struct ProbingTests {
         arguments: [(2, false, false, false), (3, true, false, false), (4, true, true, false), (5, true, true, true)]
             as [(UInt8, Bool, Bool, Bool)]
     )
-    func olderPeersGetOnlyWhatTheyUnderstand(maximum: UInt8, stream: Bool, nack: Bool, checksum: Bool) throws {
+    func probeFeaturesMatchPeerProtocolVersion(maximum: UInt8, stream: Bool, nack: Bool, checksum: Bool) throws {
         var bench = Bench()
         for (index, name) in ["b", "c"].enumerated() {
             let endpoint = Bench.endpoint(UInt8(index + 2))
@@ -220,7 +220,7 @@ struct ProbingTests {
 
     /// Three helpers: each missing nack counts against this node, none if all came.
     @Test(arguments: [(0, 3), (1, 2), (2, 1), (3, 0)])
-    func missingNacksCountAgainstThisNode(nacks: Int, score: Int) throws {
+    func missingNacksRaiseAwarenessScore(nacks: Int, score: Int) throws {
         var bench = try Self.cluster()
         let (probe, _, _) = try Self.startIndirectProbe(&bench)
         for _ in 0..<nacks { bench.receive(.negativeAcknowledgement(.init(sequence: probe.sequence))) }
@@ -236,7 +236,7 @@ struct ProbingTests {
         #expect(requests.isEmpty && bench.machine.awarenessScore == 1)
     }
 
-    @Test func refutationCountsAgainstThisNodeAndASuccessfulProbeForIt() throws {
+    @Test func refutationRaisesAndSuccessfulProbeLowersAwarenessScore() throws {
         var bench = try Self.cluster()
         bench.receive(Bench.suspect("me", 1))
         #expect(bench.machine.awarenessScore == 1)
@@ -285,7 +285,7 @@ struct ProbingTests {
         return try #require(bench.pings().first).sequence
     }
 
-    @Test func helperRelaysTheAcknowledgementWithTheNumberOfTheRequest() throws {
+    @Test func helperRelaysAckWithOriginalSequenceNumber() throws {
         var bench = Bench()
         let sequence = try Self.relay(Self.request(70, target: 8), &bench)
         bench.machine.receive(
@@ -343,7 +343,7 @@ struct ProbingTests {
         #expect(other.machine.counters.refusedRelays == 2 && other.machine.relays.isEmpty)
     }
 
-    @Test func helpersAreAskedSoonerWhereAnswersWereQuick() throws {
+    @Test func probeTimeoutAdaptsToRoundTripTime() throws {
         var bench = Bench()
         bench.receive(Bench.alive("b", 1))
         var timeouts: [Duration] = []

@@ -29,7 +29,7 @@ import Testing
         return times
     }
 
-    @Test func newNodeStartsTwoEarlyPushPullsAndThenRareOnes() {
+    @Test func newNodeRunsTwoEarlyPushPullsThenPeriodicOnes() {
         let times = pushPulls(within: 34)
         #expect(times.count == 3)
         #expect(times.first.map { $0 >= .milliseconds(500) && $0 <= .seconds(1) } == true)

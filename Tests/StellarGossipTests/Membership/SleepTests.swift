@@ -15,7 +15,7 @@ struct SleepTests {
         return bench
     }
 
-    @Test func sleepingNodeSuspectsNobodyForThatTime() {
+    @Test func suspendCausesNoFalseSuspicions() {
         var bench = Self.cluster()
         // A probe runs, and a suspicion is about to end.
         bench.pass(.milliseconds(1200))

@@ -30,7 +30,7 @@ struct UserBroadcastTests {
         return datagrams
     }
 
-    @Test func broadcastIsSentAsOftenAsNews() {
+    @Test func broadcastUsesRetransmitLimit() {
         var bench = Self.cluster()
         _ = Self.sent(&bench)
         #expect(bench.machine.hasNoNews)
@@ -51,7 +51,7 @@ struct UserBroadcastTests {
         #expect(messages.contains { if case .alive(let claim) = $0 { claim.node == "me" } else { false } })
     }
 
-    @Test func newsOfMembersComesBeforeBroadcasts() {
+    @Test func membershipUpdatesTakePriorityOverBroadcasts() {
         var configuration = GossipConfiguration.lan
         configuration.datagramBytes = 300
         var bench = Self.cluster(configuration)

@@ -31,7 +31,7 @@ struct KnownPeersFileTests {
         }
     }
 
-    @Test func invalidLineCostsOnePeer() async throws {
+    @Test func invalidLineIsSkipped() async throws {
         try await TemporaryDirectory.with { folder in
             let path = "\(folder)/peers"
             let good = KnownPeersFile.line(try Self.peer("b", "10.0.0.1:7946"))
@@ -44,7 +44,7 @@ struct KnownPeersFileTests {
         }
     }
 
-    @Test func otherFileIsRefused() async throws {
+    @Test func unknownFileFormatIsRejected() async throws {
         try await TemporaryDirectory.with { folder in
             let path = "\(folder)/peers"
             try TemporaryDirectory.write(Array("something else\n".utf8), to: path)

@@ -61,7 +61,7 @@ struct RejoinTests {
         #expect(search.rejoin.known["b"]?.lastSeen == search.now + .seconds(-10))
     }
 
-    @Test func attemptsNeverEndAndTheirDelaysGrow() throws {
+    @Test func retriesIndefinitelyWithBackoff() throws {
         var search = Search(["seed"])
         let configuration = search.rejoin.configuration
         var waits: [Duration] = []
@@ -82,7 +82,7 @@ struct RejoinTests {
         #expect(search.rejoin.targets.values.first?.attempts == 200)
     }
 
-    @Test func deadNodeIsSearchedAndAliveNodeIsNot() throws {
+    @Test func onlyDeadNodesAreRetried() throws {
         var search = Search()
         search.rejoin.saw(Self.member("b", at: 2))
         #expect(search.rejoin.deadline == nil)
@@ -103,7 +103,7 @@ struct RejoinTests {
         #expect(search.attempts().first?.address == PeerAddress(Bench.endpoint(5)))
     }
 
-    @Test func leftNodeIsSearchedOnlyIfDeclared() throws {
+    @Test func leftNodeIsRetriedOnlyIfConfigured() throws {
         var search = Search(["10.0.0.2"])
         let attempt = try #require(search.attempts().first)
         search.rejoin.saw(Self.member("b", at: 2))
@@ -121,7 +121,7 @@ struct RejoinTests {
         #expect(search.attempts().map(\.target) == [attempt.target])
     }
 
-    @Test func attemptsAtATimeAreLimited() throws {
+    @Test func concurrentAttemptsAreLimited() throws {
         var search = Search((0..<40).map { "peer\($0)" })
         let first = search.attempts()
         #expect(first.count == 32 && search.rejoin.deadline == nil)
@@ -141,7 +141,7 @@ struct RejoinTests {
         #expect(target.isReached && target.lastError == nil)
     }
 
-    @Test func forgettingEndsTheSearch() throws {
+    @Test func forgottenNodeIsNotRetried() throws {
         var search = Search()
         search.rejoin.saw(Self.member("b", at: 2))
         search.lose(Self.member("b", at: 2, .dead))
@@ -173,14 +173,14 @@ struct RejoinTests {
         search.rejoin.saw(Self.member("b", at: 2))
         search.lose(Self.member("b", at: 2, .left))
         search.now = search.now + .seconds(23 * 3600)
-        search.rejoin.forgetTheLeft(now: search.now)
+        search.rejoin.removeExpiredLeftNodes(now: search.now)
         #expect(search.rejoin.known["b"] != nil)
         search.now = search.now + .seconds(2 * 3600)
-        search.rejoin.forgetTheLeft(now: search.now)
+        search.rejoin.removeExpiredLeftNodes(now: search.now)
         #expect(search.rejoin.known["b"] == nil)
     }
 
-    @Test func savedNodesAreSearchedAfterARestart() {
+    @Test func savedPeersAreContactedAfterRestart() {
         var search = Search()
         search.rejoin.saw(Self.member("b", at: 2))
         search.rejoin.saw(Self.member("c", at: 3))
@@ -219,7 +219,7 @@ struct RejoinTests {
         #expect(pause == search.rejoin.configuration.longestDelay)
     }
 
-    @Test func nodeThatLeftDuringAnAttemptIsNotSearched() throws {
+    @Test func nodeThatLeftDuringAttemptIsNotRetried() throws {
         var search = Search()
         search.rejoin.saw(Self.member("b", at: 2))
         search.lose(Self.member("b", at: 2, .dead))

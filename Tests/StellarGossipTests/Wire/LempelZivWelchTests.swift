@@ -8,7 +8,7 @@ struct LempelZivWelchTests {
     @Test(arguments: [
         ("", "000302"), ("a", "00c30404"), ("aaaa", "00c3080c1310"), ("abababab", "00c3881148504c40"),
     ])
-    func outputIsThatOfGo(text: String, hex: String) throws {
+    func outputMatchesGo(text: String, hex: String) throws {
         #expect(Hex.encode(LempelZivWelch.compress(text.utf8)) == hex)
         #expect(try LempelZivWelch.decompress(Hex.decode(hex)[...], limit: 100) == Array(text.utf8))
     }

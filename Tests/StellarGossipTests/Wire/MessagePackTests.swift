@@ -17,14 +17,14 @@ struct MessagePackTests {
         #expect(written { $0.unsigned(UInt32(65_536)) } == [0xCE, 0x00, 0x01, 0x00, 0x00])
     }
 
-    /// go-msgpack 2 writes a Go `int` of 200 so, the one before it as `cc c8`.
+    /// go-msgpack 2 encodes a Go `int` of 200 as a signed type. Earlier versions write `cc c8`.
     @Test func signedNumbersHaveSignedTypes() {
         #expect(written { $0.signed(100) } == [0x64])
         #expect(written { $0.signed(200) } == [0xD1, 0x00, 0xC8])
         #expect(written { $0.signed(70_000) } == [0xD2, 0x00, 0x01, 0x11, 0x70])
     }
 
-    @Test func stringsAreOldRaw() {
+    @Test func stringsUseLegacyRawFormat() {
         #expect(written { $0.string("ab") } == [0xA2, 0x61, 0x62])
         let long = String(repeating: "x", count: 40)
         #expect(written { $0.string(long) }.prefix(3) == [0xDA, 0x00, 0x28])
@@ -68,14 +68,14 @@ struct MessagePackTests {
         #expect(reader.remaining == 0)
     }
 
-    /// A count of four thousand million costs neither memory nor time.
+    /// A declared length of four billion must cost neither memory nor time.
     @Test(
         arguments: [
             [0xDF, 0xFF, 0xFF, 0xFF, 0xFF, 0x01], [0x81, 0xA1, 0x61, 0xDD, 0xFF, 0xFF, 0xFF, 0xFF],
             [0x81, 0xA1, 0x61, 0xDB, 0xFF, 0xFF, 0xFF, 0xFF], [0x81, 0xA1, 0x61, 0xC9, 0xFF, 0xFF, 0xFF, 0xFF, 0x01],
         ] as [[UInt8]]
     )
-    func falseLengthsAreRefused(bytes: [UInt8]) {
+    func invalidLengthsAreRejected(bytes: [UInt8]) {
         var reader = MessagePackReader(bytes)
         #expect(throws: WireError.truncated) { try Acknowledgement(from: &reader) }
     }

@@ -10,7 +10,7 @@ struct MessageTests {
         return try GossipMessage(type, bytes.dropFirst())
     }
 
-    @Test func pingHasTheBytesOfMemberlist() throws {
+    @Test func pingEncodingMatchesMemberlist() throws {
         var ping = Ping(sequence: 1, node: "b")
         ping.sourceAddress = Self.loopback
         ping.sourcePort = 7946
@@ -23,7 +23,7 @@ struct MessageTests {
         #expect(try decoded(bytes) == .ping(ping))
     }
 
-    @Test func aliveHasTheBytesOfMemberlist() throws {
+    @Test func aliveEncodingMatchesMemberlist() throws {
         let alive = Alive(node: "a", incarnation: 1, address: Self.loopback, port: 7946)
         let bytes = Hex.decode(
             "04 86 a441646472 a47f000001 ab496e6361726e6174696f6e 01 a44d657461 c0 a44e6f6465 a161 a4506f7274 cd1f0a"
@@ -97,7 +97,7 @@ struct MessageTests {
         #expect(address.bytes == bytes)
     }
 
-    @Test func bothFormsOfAnAddressAreOneHost() throws {
+    @Test func ipv4AndMappedAddressAreSameHost() throws {
         let long = try #require(WireAddress([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 255, 255, 127, 0, 0, 1]))
         #expect(long != Self.loopback)
         #expect(long.isSameHost(as: Self.loopback))

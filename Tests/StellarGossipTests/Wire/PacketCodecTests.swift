@@ -92,7 +92,7 @@ struct PacketCodecTests {
         }
     }
 
-    @Test func keysChangeWithoutAGap() throws {
+    @Test func keyRotationLosesNoDatagrams() throws {
         let (old, new) = (try key(16, 1), try key(32, 2))
         var first = PacketCodec(keyring: Keyring(old))
         var second = first

@@ -16,7 +16,7 @@ struct StreamAssemblerTests {
     )
 
     @Test(arguments: [1, 2, 3, 7, 64, 100_000])
-    func piecesOfAnySizeMakeTheMessage(size: Int) throws {
+    func messageIsAssembledFromChunksOfAnySize(size: Int) throws {
         let key = try #require(GossipKey([UInt8](repeating: 3, count: 16)))
         for (keyring, compresses) in [(nil, false), (nil, true), (Keyring(key), true)] as [(Keyring?, Bool)] {
             var packets = PacketCodec(label: Array("prod".utf8), keyring: keyring)
@@ -42,7 +42,7 @@ struct StreamAssemblerTests {
 
     /// A message of many small values, byte by byte: an assembler that starts from the beginning with each piece takes
     /// hours.
-    @Test func timeGrowsWithTheBytesOnly() throws {
+    @Test func assemblyTakesLinearTime() throws {
         var assembler = StreamAssembler(StreamCodec(PacketCodec()), hasPreamble: false)
         let nodes = 20_000
         let state = PushPull(
@@ -58,7 +58,7 @@ struct StreamAssemblerTests {
         #expect(message == .pushPull(state))
     }
 
-    @Test func announcedLengthsAreCheckedBeforeTheBytesCome() throws {
+    @Test func declaredLengthsAreCheckedBeforeBuffering() throws {
         func fails(_ bytes: [UInt8], _ error: WireError, sourceLocation: SourceLocation = #_sourceLocation) {
             var assembler = StreamAssembler(StreamCodec(PacketCodec()), hasPreamble: false)
             #expect(throws: error, sourceLocation: sourceLocation) { try assembler.append(bytes) }

@@ -58,7 +58,7 @@ struct WireRulesTests {
     }
 
     @Test(arguments: [(0, true), (3, false), (4, true), (5, false), (15, false), (16, true), (17, false)])
-    func addressHasNoneFourOrSixteenBytes(count: Int, isValid: Bool) {
+    func addressLengthMustBeZeroFourOrSixteen(count: Int, isValid: Bool) {
         var writer = MessagePackWriter(.indirectPing)
         writer.map(1)
         writer.key("Target")
@@ -67,7 +67,7 @@ struct WireRulesTests {
     }
 
     @Test(arguments: [(3, true), (4, false), (255, false)] as [(UInt8, Bool)])
-    func stateOfANodeIsOneOfFour(value: UInt8, isValid: Bool) {
+    func unknownNodeStateIsRejected(value: UInt8, isValid: Bool) {
         var writer = MessagePackWriter(.pushPull)
         PushPullHeader(nodes: 1, userStateLength: 0, isJoin: false).encode(to: &writer)
         writer.map(1)

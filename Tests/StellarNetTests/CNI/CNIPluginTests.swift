@@ -4,7 +4,7 @@ import Testing
 
 @testable import StellarNet
 
-/// A plugin made of shell lines.
+/// A fake plugin, implemented as a shell script.
 private func plugin(
     _ script: String,
     in directory: String,
@@ -28,7 +28,7 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
     )
 }
 
-/// Plugins that misbehave: each ends in time, and the error names it.
+/// A misbehaving plugin fails in time, with an error that names it.
 @Suite(.timeLimit(.minutes(10))) struct CNIPluginTests {
     @Test func aPluginGetsEnvironmentAndConfiguration() async throws {
         try await TemporaryDirectory.with { directory in
@@ -76,11 +76,11 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
             let error = await #expect(throws: NetworkError.self) {
                 try await network.add("demo.web.0", namespace: "/nowhere", interface: "eth0")
             }
-            #expect(error?.message.contains(#"gave no CNI result but printed "this is no JSON?""#) == true)
+            #expect(error?.message.contains(#"returned no CNI result and printed "this is no JSON?""#) == true)
         }
     }
 
-    /// The plugin ignores SIGTERM and has a child that holds its output open: both have ended when the error is thrown.
+    /// The plugin ignores SIGTERM, and its child holds its output open. Both must exit before the error is thrown.
     @Test func aHangingPluginIsKilledWithItsChildren() async throws {
         try await TemporaryDirectory.with { directory in
             let script = "trap '' TERM; sleep 1000 & echo $! > \(directory)/child; echo $$ > \(directory)/self; wait"
@@ -110,7 +110,7 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
         }
     }
 
-    @Test func aMissingPluginIsNamedWithPathsAndPackage() async throws {
+    @Test func missingPluginErrorListsPathsAndPackage() async throws {
         try await TemporaryDirectory.with { directory in
             // A directory, and a file that is not executable, are not plugins.
             try FileSystem.makeDirectories("\(directory)/one/bridge")
@@ -128,8 +128,8 @@ private func invocation(_ command: CNICommand = .add, input: [UInt8] = Array("{}
         }
     }
 
-    /// Plugins of a killed daemon are found by their environment; other processes go on.
-    @Test func orphanedPluginsAreEnded() async throws {
+    /// Orphaned plugins are identified by their environment. Other processes keep running.
+    @Test func orphanedPluginsAreKilled() async throws {
         try await TemporaryDirectory.with { directory in
             try await ChildProcess.with("sleep", ["1000"], environment: ["CNI_NETNS": "\(directory)/ns/a/net"]) {
                 ours in

@@ -3,9 +3,9 @@ import Testing
 
 @testable import StellarNet
 
-/// What a host uses of the cluster's network.
+/// Tests detection of the host's own ranges inside the cluster network.
 struct ForeignNetworkTests {
-    /// - Parameter network: the cluster's.
+    /// - Parameter network: The cluster network.
     private func found(_ address: String, in network: String) throws -> [String] {
         let (host, prefix) = (address.prefix { $0 != "/" }, address.drop { $0 != "/" }.dropFirst())
         let item = InterfaceAddress(
@@ -22,13 +22,13 @@ struct ForeignNetworkTests {
         ).map(\.description)
     }
 
-    @Test func aLinkWithinTheNetworkCounts() throws {
+    @Test func hostSubnetInsideClusterNetworkIsForeign() throws {
         #expect(try found("172.17.0.1/16", in: "172.16.0.0/12") == ["172.17.0.0/16 (eth0)"])
         #expect(try found("192.168.1.5/24", in: "172.16.0.0/12") == [])
     }
 
-    /// Only the host's own address: the rest of a wide link may be anything.
-    @Test func ofAWiderLinkTheHostsAddressCounts() throws {
+    /// On a wider subnet, only the host's own address is known to be in use.
+    @Test func onlyHostAddressIsForeignOnAWiderSubnet() throws {
         #expect(try found("10.1.2.3/8", in: "10.1.0.0/16") == ["10.1.2.3/32 (eth0)"])
         #expect(try found("10.2.2.3/8", in: "10.1.0.0/16") == [])
     }

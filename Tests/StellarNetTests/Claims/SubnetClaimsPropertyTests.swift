@@ -4,10 +4,10 @@ import Testing
 
 @testable import StellarNet
 
-/// Nodes with the shipped machine, each with a copy of the store that exchanges with reachable nodes merge; a seed decides
-/// everything.
+/// A seeded simulation of nodes that run the real state machine. Each node has a copy of the store, which it merges
+/// with those of reachable nodes.
 private struct ClaimWorld {
-    /// What the store holds under one claim's key; without a subnet it is deleted.
+    /// The store's entry for one claim. An entry without a subnet is a tombstone.
     struct Entry: Hashable {
         var subnet: IPv4Subnet?
         var stamp: UInt64
@@ -27,7 +27,7 @@ private struct ClaimWorld {
         var side = 0
         var isUp = true
         var hasSynced = false
-        /// The disk of an earlier moment.
+        /// An earlier snapshot of the disk.
         var saved: (entries: [String: Entry], confirmed: SubnetClaim?)?
     }
 
@@ -153,10 +153,10 @@ struct SubnetClaimsPropertyTests {
         ClaimWorld(seed: seed, network: try #require(IPv4Subnet("10.0.0.0/16")))
     }
 
-    /// All nodes reach each other, and each write is everywhere within the second that a claim waits: no two nodes ever hold
-    /// one subnet, however many join in one moment and whatever their clocks say.
+    /// If all nodes are connected and writes spread within a second, no two nodes ever hold the same subnet, regardless
+    /// of concurrent joins and clock skew.
     @Test(arguments: seeds)
-    func joinersNeverHoldOneSubnet(seed: UInt64) throws {
+    func joiningNodesNeverShareASubnet(seed: UInt64) throws {
         var world = try world(seed)
         let count = Int.random(in: 2...8, using: &world.generator)
         for _ in 0..<count {
@@ -171,10 +171,10 @@ struct SubnetClaimsPropertyTests {
         #expect(world.held().count == count)
     }
 
-    /// Splits, crashes, old disks, a changed network, forgotten nodes: in the end every node that is up holds a subnet, and no
-    /// two the same; and at no moment does a node hold a subnet whose claim it knows to be another node's.
+    /// After network partitions, crashes, restored disks, network changes and forgotten nodes, every running node ends
+    /// up with a distinct subnet. A node never holds a subnet that it knows belongs to another node.
     @Test(arguments: seeds)
-    func connectedNodesEndWithDifferentSubnetsAfterAnyFaults(seed: UInt64) throws {
+    func connectedNodesConvergeOnDistinctSubnetsAfterFaults(seed: UInt64) throws {
         var world = try world(seed)
         let other = try #require(IPv4Subnet("10.0.0.0/15"))
         for _ in 0..<Int.random(in: 2...7, using: &world.generator) { world.join() }

@@ -17,7 +17,7 @@ struct SubnetClaimsTests {
         Machine(SubnetClaims(node: node, network: try #require(network), confirmed: confirmed, now: now))
     }
 
-    /// The machine behind a reference, as `#expect` takes no mutating call.
+    /// Wraps the state machine in a class, because `#expect` does not allow mutating calls.
     private final class Machine {
         var machine: SubnetClaims
 
@@ -32,7 +32,7 @@ struct SubnetClaimsTests {
         }
     }
 
-    @Test func aNodeWithoutPeersHoldsASubnetAtOnce() throws {
+    @Test func nodeWithoutPeersGetsSubnetImmediately() throws {
         let machine = try machine()
         let first = try #require(machine.evaluate(.init(claims: []), now: .zero))
         #expect(first.description == "172.16.0.0/22")
@@ -67,7 +67,7 @@ struct SubnetClaimsTests {
         #expect(machine.standing == .held(claimed))
     }
 
-    @Test func aClaimIsConfirmedWhenAllLiveNodesHaveItAndTheObjectionTimeIsOver() throws {
+    @Test func claimIsConfirmedAfterReplicationAndObjectionTime() throws {
         let machine = try machine()
         let own = SubnetClaim(node: "b", subnet: try subnet("172.16.0.0/22"), stamp: 5)
         var view = SubnetClaims.View(claims: [own], others: ["a", "c"], seen: ["a": 5, "c": 4], hasSynced: true)
@@ -110,7 +110,7 @@ struct SubnetClaimsTests {
         #expect(machine.standing == .held(own.subnet) && machine.machine.unconfirmedStamp == nil)
     }
 
-    @Test func theOlderOfTwoClaimsStands() throws {
+    @Test func olderClaimWins() throws {
         let shared = try subnet("172.16.0.0/22")
         let older = SubnetClaim(node: "z", subnet: shared, stamp: 4)
         let own = SubnetClaim(node: "b", subnet: shared, stamp: 5)
@@ -121,13 +121,13 @@ struct SubnetClaimsTests {
         // The node with the older claim keeps its subnet.
         let other = try self.machine("z", confirmed: older)
         #expect(other.evaluate(view, now: .zero) == nil && other.standing == .held(shared))
-        // Written in the same moment: the lower name.
+        // With equal timestamps, the lower name wins.
         let same = SubnetClaim(node: "a", subnet: shared, stamp: 5)
         #expect(SubnetTable([own, same]).holder(insteadOf: "b") == same)
         #expect(SubnetTable([own, same]).holder(insteadOf: "a") == nil)
     }
 
-    @Test func aConfirmedClaimFromTheDiskCountsAtOnce() throws {
+    @Test func savedClaimTakesEffectImmediately() throws {
         let own = SubnetClaim(node: "b", subnet: try subnet("172.16.8.0/22"), stamp: 5)
         let machine = try machine(confirmed: own)
         _ = machine.evaluate(.init(claims: [own], others: ["a"], expectsOthers: true), now: .zero)
@@ -138,7 +138,7 @@ struct SubnetClaimsTests {
         #expect(unconfirmed.standing == .confirming(own.subnet))
     }
 
-    @Test func aForgottenNodeTakesItsFormerSubnetWhereItIsFree() throws {
+    @Test func forgottenNodeReclaimsPreviousSubnetIfFree() throws {
         let former = SubnetClaim(node: "b", subnet: try subnet("172.16.8.0/22"), stamp: 5)
         let machine = try machine(confirmed: former)
         let others = [SubnetClaim(node: "a", subnet: try subnet("172.16.0.0/22"), stamp: 3)]
@@ -155,12 +155,12 @@ struct SubnetClaimsTests {
         let neighbour = SubnetClaim(node: "a", subnet: try subnet("172.16.0.0/20"), stamp: 2)
         let machine = try machine(confirmed: old)
         let claimed = machine.evaluate(.init(claims: [old, neighbour], others: ["a"], hasSynced: true), now: .zero)
-        // A claim from a network that is cut differently also takes its addresses.
+        // A claim with a different prefix length also blocks its addresses.
         #expect(claimed?.description == "172.16.16.0/22")
         #expect(machine.standing == .unclaimed)
     }
 
-    @Test func nodesThatMustYieldTakeDifferentSubnets() throws {
+    @Test func losingNodesChooseDistinctSubnets() throws {
         let shared = try subnet("172.16.0.0/22")
         let claims = (0..<40).map { SubnetClaim(node: "n\($0)", subnet: shared, stamp: 10) }
         let names = Set(claims.map(\.node))

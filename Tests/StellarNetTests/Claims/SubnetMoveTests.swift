@@ -18,7 +18,7 @@ struct SubnetMoveTests {
         #expect(move.unrecorded == nil)
     }
 
-    @Test func anotherSubnetIsRecordedAfterTheContainersMoved() throws {
+    @Test func newSubnetIsRecordedAfterContainersMove() throws {
         let (first, second) = (try subnet(0), try subnet(4))
         var move = SubnetMove(recorded: first)
         move.hostUses(second, droppedAddresses: true)

@@ -4,7 +4,7 @@ import Testing
 @testable import StellarNet
 
 struct NodeFirewallTests {
-    /// Of a cluster whose nodes hold the whole network, unless `reachable` says otherwise.
+    /// Returns the firewall of a cluster whose nodes cover the whole network, unless `reachable` is given.
     private func firewall(
         _ bridge: String = "stellar0",
         _ subnet: String = "172.16.0.0/22",
@@ -18,8 +18,8 @@ struct NodeFirewallTests {
         )
     }
 
-    /// Hosts in the cluster's network that are no containers: Docker's bridge, a cloud's default network.
-    @Test func onlyWhatNodesHoldIsReachedWithoutMasquerade() throws {
+    /// The cluster network can contain hosts that are not containers, such as on Docker's bridge or a cloud network.
+    @Test func onlyNodeSubnetsAreExemptFromMasquerading() throws {
         let change = try #require(
             try firewall(reachable: ["172.16.4.0/22", "172.16.8.0/22", "10.9.0.0/16"]).change(from: FirewallTables(""))
         )
@@ -39,8 +39,8 @@ struct NodeFirewallTests {
         #expect(IPv4Subnet.merged([]).isEmpty)
     }
 
-    /// The API and the gossip of this node, and of the others.
-    @Test func containersAreKeptOffThePortsOfNodes() throws {
+    /// Containers are blocked from the API and gossip ports of every node.
+    @Test func containersAreBlockedFromNodePorts() throws {
         var rules = try firewall()
         rules.guards.own = GuardedHost(address: IPv4Address(10, 0, 0, 1), apiPort: 9000, gossipPort: 7946)
         rules.guards.others = [GuardedHost(address: IPv4Address(10, 0, 0, 2), apiPort: 9001, gossipPort: 7946)]
@@ -63,7 +63,7 @@ struct NodeFirewallTests {
 
                 """
         )
-        // iptables-save shows them so; then nothing changes, and without the ports they go.
+        // Once iptables-save lists the rules, nothing changes. Removing the ports removes the rules.
         let saved = text.replacing("-I INPUT 1", with: "-A INPUT").replacing("-I FORWARD 1", with: "-A FORWARD")
         let tables = FirewallTables(saved)
         #expect(rules.changes(from: tables).allSatisfy { !$0.text.contains("-own") && !$0.text.contains("-api") })
@@ -72,7 +72,7 @@ struct NodeFirewallTests {
     }
 
     /// Another node has claimed the subnet of this host's VPN.
-    @Test func theHostsOwnNetworksAreNotTakenForContainers() throws {
+    @Test func hostNetworksAreNotTreatedAsContainers() throws {
         var rules = try firewall()
         rules.guards = NodeGuards(
             own: GuardedHost(address: IPv4Address(10, 0, 0, 1), apiPort: 9000, gossipPort: 7946),
@@ -86,8 +86,8 @@ struct NodeFirewallTests {
         #expect(rules.portGuards[0].jumps.map(\.condition) == ["-i stellar0", "-s 172.16.4.0/22"])
     }
 
-    /// What iptables 1.8.9 prints, so that rules which are there are found again.
-    @Test func publishedPortsLeadToTheirContainers() throws {
+    /// The rules must match the output of iptables 1.8.9 exactly, so that existing rules are recognized.
+    @Test func publishedPortsForwardToContainers() throws {
         var rules = try firewall(reachable: ["172.16.4.0/22", "10.9.0.0/16"])
         let targets = [IPv4Address(172, 16, 0, 2), IPv4Address(172, 16, 4, 2)]
         rules.forwards = [
@@ -141,7 +141,7 @@ struct NodeFirewallTests {
         )
     }
 
-    @Test func serviceAddressesLeadToReplicasOrWaitOrRefuse() throws {
+    @Test func serviceAddressesForwardDropOrReject() throws {
         var rules = try firewall()
         let services = [
             ServiceForward(
@@ -175,8 +175,8 @@ struct NodeFirewallTests {
         #expect(removals() == 3)
     }
 
-    /// A daemon that has just started does not know its ports yet: those of its predecessor stay.
-    @Test func portsOfAnEarlierDaemonStayUntilTheNewOneKnowsItsOwn() throws {
+    /// A daemon that has just started does not know its ports yet, so it keeps the previous daemon's rules.
+    @Test func previousDaemonsPortRulesStayUntilFirstPublish() throws {
         let saved = """
             *nat
             :STELLAR-stellar0-pub - [0:0]
@@ -190,8 +190,8 @@ struct NodeFirewallTests {
         #expect(try #require(rules.change(from: FirewallTables(saved))).contains("-X STELLAR-stellar0-pub\n"))
     }
 
-    /// It is a change by itself: a kernel may lack the module.
-    @Test func segmentSizesFollowTheSmallestPacket() throws {
+    /// MSS clamping is a separate change, because the kernel may lack the module.
+    @Test func mssIsClampedToPathMTU() throws {
         let changes = try firewall().changes(from: FirewallTables(Self.whole + Self.filter))
         #expect(changes.map(\.isOptional) == [true])
         let text = try #require(changes.first?.text)
@@ -255,7 +255,7 @@ struct NodeFirewallTests {
 
         """
 
-    @Test func theForwardChainMovesBehindRulesOfOtherPrograms() throws {
+    @Test func forwardChainStaysAfterForeignRules() throws {
         func steps(after rule: String) throws -> [String] {
             try firewall().forwardChain.steps(from: FirewallTables(Self.filter + rule).filter)
         }
@@ -276,7 +276,7 @@ struct NodeFirewallTests {
 
         """
 
-    @Test func allRulesAreMadeOnAHostWithoutRules() throws {
+    @Test func createsAllRulesOnEmptyFirewall() throws {
         #expect(try firewall().change(from: FirewallTables("")) == Self.natOfOurs)
     }
 
@@ -302,7 +302,7 @@ struct NodeFirewallTests {
         #expect(change.contains("-I POSTROUTING 1 -s 172.16.0.0/22 -j STELLAR-stellar0\n"))
     }
 
-    @Test func theRulesFollowAnotherSubnet() throws {
+    @Test func rulesAreUpdatedWhenSubnetChanges() throws {
         let change = try firewall("stellar0", "172.16.4.0/22").change(from: FirewallTables(Self.whole))
         #expect(
             change == """
@@ -327,7 +327,7 @@ struct NodeFirewallTests {
         #expect(second.removal(from: FirewallTables(Self.whole)) == nil)
     }
 
-    @Test func packetsAreAllowedWhereTheHostForwardsOnlyByRule() throws {
+    @Test func addsAcceptRulesIfHostDropsForwardedPackets() throws {
         let forwarding = """
             *filter
             :STELLAR-stellar0 - [0:0]

@@ -11,7 +11,7 @@ struct StaleFlowsTests {
         PortForward(try PublishedPort.parse(text), to: targets)
     }
 
-    @Test func onlyChangesOfDatagramPortsMatter() throws {
+    @Test func onlyUDPPortChangesMakeFlowsStale() throws {
         let (before, after) = (try forward("53:53/udp", [Self.one]), try forward("53:53/udp", [Self.two]))
         let stream = try forward("80:80", [Self.one])
         #expect(StaleFlows(from: [before, stream], to: [before]) == nil)
@@ -47,7 +47,7 @@ struct StaleFlowsTests {
         return builder.finished(sequence: 1)
     }
 
-    @Test func aFlowIsRead() throws {
+    @Test func parsesConntrackFlow() throws {
         let message = try #require(try NetlinkParser.messages(in: Self.message()[...]).first)
         let flow = try #require(try ConnectionTracking.Flow(message.payload))
         #expect(flow.isUDP && flow.port == 5353 && flow.responder == Self.one && !flow.original.isEmpty)
@@ -55,7 +55,7 @@ struct StaleFlowsTests {
         #expect(try ConnectionTracking.Flow(other.payload)?.isUDP == false)
     }
 
-    @Test func cutFlowsAreNoFlows() throws {
+    @Test func truncatedFlowsAreRejected() throws {
         let message = try #require(try NetlinkParser.messages(in: Self.message()[...]).first)
         for count in 0..<message.payload.count {
             let flow = try? ConnectionTracking.Flow(message.payload.prefix(count))

@@ -33,7 +33,7 @@ struct AddressPoolTests {
         #expect(pool.allocations.map(\.id) == ["a", "b"])
     }
 
-    @Test func aFreedAddressComesBackLast() throws {
+    @Test func freedAddressIsReusedLast() throws {
         var pool = AddressPool(subnet: subnet)
         for id in ["a", "b", "c"] { _ = try pool.allocate(id) }
         #expect(pool.release("b")?.description == "10.0.0.3")

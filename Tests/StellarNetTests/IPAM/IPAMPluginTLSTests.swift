@@ -73,7 +73,7 @@ import Testing
         }
     }
 
-    @Test func mismatchedTLSSettingsAreNamedWithTheFix() async throws {
+    @Test func tlsMismatchErrorSuggestsFix() async throws {
         try await with { fixture in
             let key = #","key":"\#(fixture.client.key)""#
             for (more, reason) in [

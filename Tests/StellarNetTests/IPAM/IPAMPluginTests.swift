@@ -58,7 +58,7 @@ struct IPAMPluginTests {
         (#"{"name":"","ipam":{"node_name":"n","peer_addr":"p"}}"#, 100, "missing network name"),
         (#"{"cniVersion":"2.0.0","name":"s"}"#, 1, "incompatible CNI versions"),
     ])
-    func invalidConfigurationsAreNamed(text: String, code: Int, message: String) {
+    func invalidConfigurationsAreReported(text: String, code: Int, message: String) {
         let failure = failure { try parse(text) }
         #expect(failure?.code == code)
         #expect(failure?.message == message)
@@ -68,7 +68,7 @@ struct IPAMPluginTests {
         #expect(failure { try parse(text) }?.message.contains("standard input") == true)
     }
 
-    @Test func resultsHaveTheFormOfTheirVersion() throws {
+    @Test func resultFormatMatchesCNIVersion() throws {
         func text(_ version: CNIVersion) throws -> String {
             try IPAMPluginResult(version: version, address: "172.16.0.2", subnet: "172.16.0.0/22", nodeID: "n1").text
         }

@@ -84,7 +84,7 @@ private func addresses(_ message: DNSMessage) -> [String] {
 }
 
 struct NameserverMachineTests {
-    @Test func aReplicasNameHasItsAddressAlone() throws {
+    @Test func replicaNameResolvesToOnlyItsAddress() throws {
         let message = try response(try queryBytes("demo.web.1.stellar"))
         #expect(addresses(message) == ["172.16.0.3"])
         #expect(message.header.code == .noError)
@@ -95,7 +95,7 @@ struct NameserverMachineTests {
         #expect(message.additionals.isEmpty && message.authorities.isEmpty)
     }
 
-    @Test func aServicesNameHasAllReplicasInTurns() throws {
+    @Test func serviceNameRotatesThroughReplicas() throws {
         var first: Set<String> = []
         for id in UInt16(0)..<3 {
             let found = addresses(try response(try queryBytes("demo.web.stellar", id: id)))
@@ -105,7 +105,7 @@ struct NameserverMachineTests {
         #expect(first.count == 3)
     }
 
-    @Test func theNamesAreAlsoInTheOtherDomain() throws {
+    @Test func namesResolveInAdditionalDomain() throws {
         let authority = Authority(address: IPv4Address(172, 16, 0, 1), domain: DNSName("Apps.Example.org"))
         func response(_ name: String, _ type: DNSType = .a) throws -> DNSMessage {
             let query = try queryBytes(name, type)
@@ -125,12 +125,12 @@ struct NameserverMachineTests {
             #expect(none.authorities.map(\.name) == [DNSName("apps.example.org")])
         }
         #expect(try response("apps.example.org", .soa).answers.count == 1)
-        // Others are forwarded, and people's own records come first.
+        // Other addresses are forwarded, and user-created records take precedence.
         #expect(throws: DNSFormatError.self) { try response("www.example.org") }
         #expect(try addresses(response("own.example.org")) == ["10.9.9.9"])
     }
 
-    @Test func caseDoesNotMatterAndComesBack() throws {
+    @Test func lookupIgnoresAndPreservesCase() throws {
         let bytes = try queryBytes("DeMo.wEb.0.STELLAR")
         let message = try response(bytes)
         #expect(addresses(message) == ["172.16.0.2"])
@@ -173,7 +173,7 @@ struct NameserverMachineTests {
         }
     }
 
-    @Test func anAddressHasTheNameOfItsContainer() throws {
+    @Test func reverseLookupReturnsContainerName() throws {
         let message = try response(try queryBytes("3.0.16.172.IN-ADDR.arpa", .ptr))
         let record = try #require(message.answers.first)
         #expect(message.answers.count == 1 && record.type == .ptr)
@@ -198,7 +198,7 @@ struct NameserverMachineTests {
         #expect(try response(try queryBytes("demo.db.stellar"), zone: zone).header.code == .noSuchName)
     }
 
-    @Test func ourNamesAreNotForwardedWithoutRecords() throws {
+    @Test func clusterNamesWithoutRecordsAreNotForwarded() throws {
         let message = try response(try queryBytes("demo.web.0.stellar"), zone: Zone())
         #expect(message.header.code == .noSuchName)
         guard case .forward = NameserverMachine.decide(try queryBytes("example.org"), zone: Zone(), overStream: false)
@@ -242,13 +242,13 @@ struct NameserverMachineTests {
         #expect(additional.name == DNSName("demo.web.0.stellar"))
     }
 
-    @Test func mailHostComesWithItsAddress() throws {
+    @Test func mxResponseIncludesTargetAddress() throws {
         let message = try response(try queryBytes("demo.stellar", .mx))
         #expect(message.answers.map(\.type) == [.mx])
         #expect(message.additionals.map(\.type) == [.a])
     }
 
-    @Test func longResponsesAreTruncatedByDatagramAndWholeByStream() throws {
+    @Test func longResponsesAreTruncatedOverUDPButNotTCP() throws {
         let cut = try response(try queryBytes("long.stellar", .txt))
         #expect(cut.header.isTruncated)
         #expect(cut.bytes.count <= 512)
@@ -289,7 +289,7 @@ struct NameserverMachineTests {
         update[2] |= 5 << 3
         #expect(try response(update).header.code == .notImplemented)
         #expect(try response(Array(none)).header.code == .formatError)
-        // The root, and an SRV query with too few labels (both ended the original).
+        // The root, and an SRV query with too few labels. Both crashed the original Stellar.
         guard case .forward = NameserverMachine.decide(try queryBytes("."), zone: zone, overStream: false) else {
             Issue.record("the root is not ours")
             return
@@ -297,7 +297,7 @@ struct NameserverMachineTests {
         #expect(try response(try queryBytes("stellar", .srv)).header.code == .noError)
     }
 
-    /// For our names and others; the response is not longer than the query.
+    /// This applies to all names, and the response is no longer than the query.
     @Test(arguments: ["example.org", "demo.web.0.stellar", "nobody.stellar", "long.stellar"])
     func clientsOutsideTheServedNetworksAreRefused(name: String) throws {
         let bytes = try queryBytes(name, .any, extended: 1232)
@@ -327,16 +327,16 @@ struct NameserverMachineTests {
         #expect(try response(try queryBytes("web.0.stellar", .any)).answers.isEmpty)
     }
 
-    /// RFC 2308: what says that a name or a type does not exist has the SOA record, which says for how long.
+    /// RFC 2308: a negative response includes the SOA record, which sets its cache lifetime.
     @Test(arguments: [
         ("nobody.stellar", "stellar"), ("demo.web.0.stellar", "stellar"), ("dangling.stellar", "stellar"),
         ("own.example.org", "own.example.org"), ("9.9.31.172.in-addr.arpa", "9.9.31.172.in-addr.arpa"),
     ])
-    func denialsHaveTheZonesSOA(name: String, apex: String) throws {
+    func negativeResponsesIncludeSOA(name: String, apex: String) throws {
         let message = try response(try queryBytes(name, .mx))
         let soa = try #require(message.authorities.first)
         #expect(message.authorities.count == 1 && soa.type == .soa && soa.name == DNSName(apex))
-        // The last number is for how long the denial holds.
+        // The last field is the negative TTL.
         #expect(message.bytes[soa.data].suffix(4) == [0, 0, 0, 0])
     }
 
@@ -349,7 +349,7 @@ struct NameserverMachineTests {
     }
 
     /// RFC 4592: for names that do not exist, below the closest one that does.
-    @Test func aWildcardStandsForNamesThatDoNotExist() throws {
+    @Test func wildcardMatchesMissingNames() throws {
         #expect(addresses(try response(try queryBytes("any.dev.internal"))) == ["10.9.9.10"])
         #expect(addresses(try response(try queryBytes("a.b.dev.internal"))) == ["10.9.9.10"])
         #expect(addresses(try response(try queryBytes("there.dev.internal"))) == ["10.9.9.11"])
@@ -405,15 +405,15 @@ struct NameserverMachineTests {
                 continue
             }
         }
-        // With a dot, and no number behind it, it is a name of the world.
+        // A dotted name that does not end in a number is an external name.
         guard case .forward = try decision("web.dev") else {
             Issue.record("web.dev is a domain")
             return
         }
     }
 
-    /// A change costs what it changes, and leaves nothing.
-    @Test func whatIsReplacedIsGone() throws {
+    /// Replacing a source's records leaves nothing behind.
+    @Test func replacedRecordsAreRemoved() throws {
         var changed = zone
         let id = ContainerID(app: "demo", service: "web", replica: 1)
         changed.set(replica(1, "172.16.9.9"), of: .replica(id, node: "n1"))
@@ -422,14 +422,14 @@ struct NameserverMachineTests {
         changed.set([], of: .replica(id, node: "n1"))
         #expect(try response(try queryBytes("demo.web.1.stellar"), zone: changed).header.code == .noSuchName)
         #expect(addresses(try response(try queryBytes("demo.web.stellar"), zone: changed)).count == 2)
-        // What people make hides it, until they remove it.
+        // A user-created record hides it until the record is removed.
         changed.set([Record(type: .a, name: "demo.web.stellar", value: "10.0.0.1")], of: .name("demo.web.stellar"))
         #expect(addresses(try response(try queryBytes("demo.web.stellar"), zone: changed)) == ["10.0.0.1"])
         changed.set([], of: .name("demo.web.stellar"))
         #expect(addresses(try response(try queryBytes("demo.web.stellar"), zone: changed)).count == 2)
     }
 
-    /// CHAOS (`version.bind`), HESIOD and numbers without a class; ANY stands for all, ours among them.
+    /// Covers CHAOS (`version.bind`), HESIOD and unassigned classes. ANY includes the Internet class.
     @Test(
         arguments: [(3, .refused), (4, .refused), (254, .refused), (0, .refused), (255, .noError)]
             as [(
@@ -444,7 +444,7 @@ struct NameserverMachineTests {
         }
     }
 
-    @Test func recordsThatDNSCannotExpressAreNamed() {
+    @Test func invalidRecordsAreReported() {
         var zone = Zone()
         let rejected = zone.set(
             [
@@ -460,7 +460,7 @@ struct NameserverMachineTests {
 }
 
 struct DNSCodecTests {
-    @Test func pointersMustLeadBackwards() throws {
+    @Test func compressionPointersMustPointBackwards() throws {
         // To itself, forward, and two that lead to each other.
         let header = [UInt8](repeating: 0, count: 12)
         for bytes in [[0xc0, 12], [0xc0, 14, 0], [0xc0, 14, 0xc0, 12]] as [[UInt8]] {
@@ -472,7 +472,7 @@ struct DNSCodecTests {
         #expect(reader.position == 7)
     }
 
-    @Test func aLongChainOfPointersEnds() {
+    @Test func longPointerChainIsRejected() {
         var bytes: [UInt8] = [0]
         for hop in 0..<64 { bytes += hop == 0 ? [0xc0, 0] : [0xc0, UInt8(1 + 2 * (hop - 1))] }
         var reader = DNSReader(bytes, at: bytes.count - 2)
@@ -494,7 +494,7 @@ struct DNSCodecTests {
         #expect(throws: DNSFormatError.badName) { try reserved.name() }
     }
 
-    /// Random bytes and broken queries: a response, a refusal or nothing, and never a trap.
+    /// Random bytes and malformed queries get a response, a refusal or nothing, and never crash the server.
     @Test(arguments: UInt64(0)..<64) func anyBytesAreSafe(seed: UInt64) throws {
         var generator = SplitMix64(seed: seed)
         let seeds = [

@@ -17,7 +17,7 @@ struct ForwardCacheTests {
         )
     }
 
-    @Test func aResponseAgesAndIsThenOnlyForOutages() throws {
+    @Test func expiredResponseIsServedOnlyDuringOutage() throws {
         var cache = ForwardCache()
         let (query, response) = try exchange("example.org")
         cache.store(response, for: query, now: start)
@@ -29,7 +29,7 @@ struct ForwardCacheTests {
         }
     }
 
-    @Test func neitherOneNameNorManyFillTheMemory() throws {
+    @Test func forwardCacheMemoryIsBounded() throws {
         var cache = ForwardCache()
         let (query, response) = try exchange("example.org")
         for _ in 0..<5000 { cache.store(response, for: query, now: start) }
@@ -42,7 +42,7 @@ struct ForwardCacheTests {
         #expect(oldest == nil && cache.count == ForwardCache.maximumBytes / 60_000)
     }
 
-    @Test func silentServersComeLastAndGetOneQueryASecond() {
+    @Test func unresponsiveServersAreTriedLastAndProbedEverySecond() {
         var health = UpstreamHealth()
         let (one, other) = (DNSUpstream(host: "10.0.0.1"), DNSUpstream(host: "10.0.0.2"))
         func servers(_ second: Int) -> [DNSUpstream] { health.servers([one, other], now: start + .seconds(second)) }

@@ -94,7 +94,7 @@ struct ForwardingTests {
     }
 
     /// Clients with equal queries share an exchange.
-    @Test func queriesAreEqualWhereServersRespondAlike() throws {
+    @Test func equivalentUpstreamQueriesAreEqual() throws {
         let plain = UpstreamQuery(try query("example.org"))
         #expect(UpstreamQuery(try query("EXAMPLE.org")) == plain)
         #expect(UpstreamQuery(try query("example.net")) != plain)
@@ -125,7 +125,7 @@ struct ForwardingTests {
         #expect(forwarding.received(odd, using: &generator) == nil)
     }
 
-    @Test func silenceAndFailureGoToTheNextServerUnderANewID() throws {
+    @Test func timeoutOrFailureTriesNextServerWithNewID() throws {
         var generator = SplitMix64(seed: 3)
         var (forwarding, client) = try forwarded("example.org")
         guard case .send(servers[0], .datagram, let first) = forwarding.start(using: &generator),
@@ -196,7 +196,7 @@ struct ForwardingTests {
         #expect(message.answers.map(\.type) == [.a])
     }
 
-    @Test func aliasOutOfTheZoneIsJoinedWithItsTarget() throws {
+    @Test func externalCNAMEIsCombinedWithUpstreamAnswer() throws {
         var generator = SplitMix64(seed: 7)
         let target = try #require(DNSName("www.example.org"))
         let query = try query("out.stellar")
@@ -225,7 +225,7 @@ struct ForwardingTests {
         #expect(try DNSMessage(client.response(outcome)).header.code == .serverFailure)
     }
 
-    @Test func serversOfTheHost() {
+    @Test func parsesResolvConfServers() {
         let text = """
             # made by hand
             domain ignored.example
@@ -243,7 +243,7 @@ struct ForwardingTests {
         #expect(HostResolution(resolvConf: "", excluding: own).servers == [DNSUpstream(host: "1.1.1.1")])
     }
 
-    @Test func serversOfTheHostAreReadAgain() async throws {
+    @Test func resolvConfIsReloaded() async throws {
         try await TemporaryDirectory.with { folder in
             let path = "\(folder)/resolv.conf"
             func write(_ server: String) throws {

@@ -20,7 +20,7 @@ private func server(
         NameserverSources(records, upstreams: upstreams),
         logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
     )
-    // The number that the kernel chooses for datagrams may be a connection's.
+    // The UDP port that the kernel chooses may already be in use for TCP.
     return (server, try await eventually("a port for both transports") { try await server.start() })
 }
 
@@ -89,7 +89,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         await server.stop()
     }
 
-    @Test func silentUpstreamsEndInAFailure() async throws {
+    @Test func unresponsiveUpstreamsReturnServerFailure() async throws {
         // A socket that is bound and never read.
         let silent = try await DatagramBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .bind(host: "127.0.0.1", port: 0).get()
@@ -100,8 +100,8 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         await server.stop()
     }
 
-    /// The same bytes, but for the id, from another client or after a change.
-    @Test func anEqualQueryGetsAResponseOfItsOwnWhereItMust() async throws {
+    /// An identical query must not get a cached response if it comes from another client or the zone has changed.
+    @Test func repeatedQueryBypassesCacheIfRequired() async throws {
         let sources = NameserverSources([Record(type: .a, name: "shop.redis.stellar", value: "172.16.0.9")])
         let configuration = NameserverConfiguration(address: loopback, port: 0)
         let server = Nameserver(configuration, sources, logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
@@ -121,7 +121,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         await server.stop()
     }
 
-    @Test func badDatagramsDoNotStopIt() async throws {
+    @Test func survivesMalformedDatagrams() async throws {
         let (server, port) = try await server(records)
         let channel = try await DatagramBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .connect(host: "127.0.0.1", port: port).get()
@@ -141,7 +141,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         await server.stop()
     }
 
-    @Test func aTakenPortIsNamed() async throws {
+    @Test func startReportsPortConflict() async throws {
         let port = Int(try LoopbackPort.free())
         let configuration = NameserverConfiguration(address: loopback, port: port)
         let logger = Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }
@@ -150,10 +150,10 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         #expect(try await first.start() == port)
         let error = await #expect(throws: NetworkError.self) { try await second.start() }
         #expect(error?.code == .unavailable)
-        #expect(error?.message.contains("127.0.0.1:\(port)/udp is taken") == true)
+        #expect(error?.message.contains("127.0.0.1:\(port)/udp is in use") == true)
         #expect(error?.message.contains("ss -lnpu") == true)
         await first.stop()
-        // Free again, and no half of the second was left bound.
+        // The port is free again, and the failed server left no socket bound.
         // Retried, as a child process of another test may hold the socket for a moment.
         let bound = try await eventually("the port is free", within: .seconds(60)) { try await second.start() }
         #expect(bound == port)
@@ -161,7 +161,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
     }
 
     /// As in the daemon: it reports a taken port, and retries until it serves.
-    @Test func aTakenPortIsRetriedUntilItIsFree() async throws {
+    @Test func retriesBindUntilPortIsFree() async throws {
         let (holder, port) = try await server([])
         let waits = Nameserver(
             NameserverConfiguration(address: loopback, port: port),
@@ -171,7 +171,7 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { await waits.run() }
             try await eventually("it has the reason", within: .seconds(60)) {
-                waits.problem?.contains("127.0.0.1:\(port)/udp is taken") == true ? true : nil
+                waits.problem?.contains("127.0.0.1:\(port)/udp is in use") == true ? true : nil
             }
             await holder.stop()
             try await eventually("it serves", within: .seconds(60)) {
@@ -203,13 +203,13 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         await upstream.stop()
     }
 
-    @Test func badStreamsDoNotStopIt() async throws {
+    @Test func survivesMalformedTCPStreams() async throws {
         let (server, port) = try await server(records)
         var generator = SplitMix64(seed: 10)
         for _ in 0..<50 {
             let count = Int.random(in: 0..<200, using: &generator)
             var bytes = (0..<count).map { _ in UInt8.random(in: 0...255, using: &generator) }
-            // Empty messages, and lengths of what never comes.
+            // Empty messages, and length prefixes without a message.
             bytes = [0, 0, 0, 0] + bytes + [0xff, 0xff, 1]
             let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
                 .connect(host: "127.0.0.1", port: port).get()
@@ -221,8 +221,8 @@ private func dig(_ port: Int, _ arguments: String...) async throws -> String {
         await server.stop()
     }
 
-    /// One client holds all connections that it may have with queries that never end, and another one reads no response.
-    @Test func slowAndLargeStreamsHoldUpNobodyElse() async throws {
+    /// One client fills its connection quota with incomplete queries, and another never reads its responses.
+    @Test func slowAndLargeStreamsDoNotBlockOtherClients() async throws {
         let (server, port) = try await server(records)
         func connect(from host: String, _ bytes: ByteBuffer, reads: Bool = true) async throws -> any Channel {
             let channel = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)

@@ -6,15 +6,15 @@ import Testing
     private static let query: [UInt8] = [1, 2] + Array(0..<30)
     private static let response: [UInt8] = [1, 2] + Array(100..<140)
 
-    @Test func aResponseIsGivenAgainWithTheIDOfItsQuery() {
+    @Test func cachedResponseUsesNewQueryID() {
         var recent = RecentResponses()
         let now = ContinuousClock.now
         recent.store(Self.response, to: Self.query, version: 1, now: now)
         let again = [9, 8] + Self.query.dropFirst(2)
         #expect(recent.response(to: again, version: 1, now: now) == [9, 8] + Self.response.dropFirst(2))
-        // Another name, or the same in other letters.
+        // A different name, or the same name in a different case.
         #expect(recent.response(to: again.dropLast() + [99], version: 1, now: now) == nil)
-        // Not after a change of the zone, and not for long.
+        // Entries are invalid after a zone change, and they expire.
         #expect(recent.response(to: again, version: 2, now: now) == nil)
         #expect(recent.response(to: again, version: 1, now: now + RecentResponses.lifetime) == nil)
         recent.store(Self.response, to: Self.query, version: 1, isOfZone: true, now: now)
@@ -25,7 +25,7 @@ import Testing
         }
     }
 
-    @Test func queriesThatAllDifferTakeBoundedMemory() {
+    @Test func distinctQueriesUseBoundedMemory() {
         var recent = RecentResponses()
         let now = ContinuousClock.now
         for number in 0...RecentResponses.maximumCount {

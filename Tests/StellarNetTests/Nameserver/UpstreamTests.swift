@@ -174,9 +174,9 @@ private func addresses(_ message: DNSMessage) -> [[UInt8]] {
         await upstream.stop()
     }
 
-    /// The upstream server forwards to us, as a resolver of the host that is configured with our address does. The query waits
-    /// for itself, once, instead of going round for ever.
-    @Test func aForwardingLoopEnds() async throws {
+    /// The upstream server forwards back to this nameserver, as a host resolver configured with its address would. The
+    /// query joins its own pending exchange instead of looping forever.
+    @Test func forwardingLoopTerminates() async throws {
         let back = Mutex<(any Channel, SocketAddress)?>(nil)
         let relay = try await ScriptedUpstream { query in
             back.withLock { back in
@@ -206,7 +206,7 @@ private func addresses(_ message: DNSMessage) -> [[UInt8]] {
             ["@127.0.0.1", "-p", "\(port)", "+tries=1", "+time=60", "www.example.org"]
         )
         #expect(text.contains("status: SERVFAIL"))
-        // Three attempts; some more where the machine is too busy to return them in time. Without an end, thousands.
+        // Expect three attempts, or a few more on a busy host. An endless loop would cause thousands.
         #expect(relay.queries.count < 50)
         try await channel.close()
         await server.stop()

@@ -3,7 +3,7 @@ import StellarCore
 @testable import StellarNet
 
 extension Zone {
-    /// A zone in which people made these records, each name by itself.
+    /// Creates a zone with these user-created records, using one source per name.
     init(_ records: [Record], services: [String: [String]] = [:], subnets: [IPv4Subnet] = []) {
         self.init(subnets: subnets)
         for (name, records) in Dictionary(grouping: records, by: \.name) { set(records, of: .name(name)) }

@@ -45,7 +45,7 @@ private func acknowledgement(_ sequence: UInt32, error: Int32 = 0) -> [UInt8] {
 }
 
 struct NetlinkSessionTests {
-    @Test func takesOnlyTheKernelsResponseToThisRequest() throws {
+    @Test func ignoresOtherSendersAndSequenceNumbers() throws {
         let script: ScriptedSocket.Script = { sequence in
             [
                 (acknowledgement(sequence, error: -EPERM), 4242),
@@ -74,7 +74,7 @@ struct NetlinkSessionTests {
         #expect(error?.description == "create bridge x: Invalid argument (Attribute failed policy validation)")
     }
 
-    @Test func aTableThatChangedMeanwhileIsDumpedAgain() throws {
+    @Test func interruptedDumpIsRetried() throws {
         let interrupted: ScriptedSocket.Script = { sequence in
             [
                 (message(16, flags: NLM_F_MULTI | NLM_F_DUMP_INTR, sequence, [UInt8](repeating: 0, count: 16)), 0),
@@ -109,7 +109,7 @@ struct NetlinkSessionTests {
         #expect(error?.number == ENOMEM)
     }
 
-    @Test func aCutMessageIsAnError() {
+    @Test func truncatedNetlinkMessageThrows() {
         let script: ScriptedSocket.Script = { [(Array(acknowledgement($0).prefix(17)), 0)] }
         var session = NetlinkSession(ScriptedSocket([script]))
         #expect(throws: NetlinkFormatError.self) { try session.execute(LinkRequest.delete(1), "delete") }

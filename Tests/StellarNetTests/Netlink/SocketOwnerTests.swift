@@ -52,22 +52,23 @@ import Testing
         }
     }
 
-    @Test func aClientOfThisHostHasItsUser() throws {
+    @Test func findsOwnerOfLocalClient() throws {
         let sockets = try Sockets()
         #expect(try SocketOwner.user(of: sockets.clientEnd, connectedTo: sockets.serverEnd) == getuid())
     }
 
-    /// The kernel returns the listening socket, which may be root's. A client in a container can choose its port so.
-    @Test func aListeningSocketIsNoClient() throws {
+    /// The kernel falls back to the listening socket, which may be root's. A container could choose its port to exploit
+    /// that.
+    @Test func listeningSocketHasNoOwner() throws {
         let sockets = try Sockets()
         #expect(try SocketOwner.user(of: sockets.serverEnd, connectedTo: "127.0.0.1:1") == nil)
     }
 
-    /// The kernel says that it is root's.
-    @Test func aSocketThatItsProcessClosedIsNobodys() async throws {
+    /// The kernel reports a closed socket as owned by root.
+    @Test func closedSocketHasNoOwner() async throws {
         let sockets = try Sockets()
         sockets.closeClient()
-        // A process that another test has just forked has it until it runs its program.
+        // A process that another test has just forked holds the socket until it calls exec.
         try await eventually("the socket is closed") {
             try SocketOwner.user(of: sockets.clientEnd, connectedTo: sockets.serverEnd) == nil ? true : nil
         }
@@ -76,11 +77,11 @@ import Testing
     @Test(arguments: [
         "unknown", "127.0.0.1", "127.0.0.1:70000", "[::1]:80", "10.0.0.1:1", "",
     ])
-    func whatIsNoClientOfThisHostHasNoUser(end: String) throws {
+    func nonLocalClientHasNoOwner(end: String) throws {
         #expect(try SocketOwner.user(of: end, connectedTo: "127.0.0.1:9000") == nil)
     }
 
-    @Test func endsAreAsTheKernelHasThem() {
+    @Test func socketEndsUseKernelEncoding() {
         let mapped = SocketEnds(local: "[::ffff:10.0.0.1]:258", remote: "10.0.0.2:1")
         #expect(mapped == SocketEnds(local: "10.0.0.1:258", remote: "10.0.0.2:1"))
         #expect(mapped?.bytes.prefix(8) == [1, 2, 0, 1, 10, 0, 0, 1])

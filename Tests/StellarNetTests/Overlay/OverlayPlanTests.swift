@@ -42,7 +42,7 @@ struct OverlayPlanTests {
         )
     }
 
-    @Test func routesLeadToTheAddressesOfHosts() throws {
+    @Test func staticRoutesUseHostAddresses() throws {
         let plan = try plan(.routes)
         #expect(plan.source == IPv4Address(172, 16, 0, 1) && plan.device == nil && plan.hops == [])
         #expect(
@@ -53,7 +53,7 @@ struct OverlayPlanTests {
         #expect(plan.routes.allSatisfy { !$0.isOnDevice })
     }
 
-    @Test func throughTheTunnelRoutesLeadToGateways() throws {
+    @Test func tunnelRoutesUsePeerGateways() throws {
         let plan = try plan(.vxlan(networkID: 77, port: 4789))
         #expect(
             plan.routes.map { "\($0.destination) \($0.gateway)" } == [
@@ -68,7 +68,7 @@ struct OverlayPlanTests {
     }
 
     /// A route has the MTU of a host that takes smaller packets than this one; a tunnel makes all packets fit.
-    @Test func theSmallerMTUOfAnotherHostCounts() throws {
+    @Test func smallerPeerMTUIsUsed() throws {
         var peers = try peers()
         (peers[0].mtu, peers[1].mtu) = (1400, 9000)
         func plan(_ mode: OverlayMode) throws -> OverlayPlan? {
@@ -104,7 +104,7 @@ struct OverlayPlanTests {
         #expect(plan.hops.count == 2)
     }
 
-    @Test func onlyDifferencesAreSteps() throws {
+    @Test func stepsContainOnlyDifferences() throws {
         let plan = try plan(.routes)
         var state = OverlayState()
         #expect(state.steps(to: plan).steps.count == 2)
@@ -122,7 +122,7 @@ struct OverlayPlanTests {
         #expect(state.steps(to: plan).steps == [.deleteRoute(forgotten), .setRoute(wanted, isChange: true)])
     }
 
-    @Test func routesOfOtherProgramsAreNotTouched() throws {
+    @Test func foreignRoutesAreNotModified() throws {
         let plan = try plan(.routes)
         var byHand = try route("172.16.4.0/22", via: IPv4Address(10, 0, 0, 50))
         byHand.origin = Route.byAdministrator
@@ -137,7 +137,7 @@ struct OverlayPlanTests {
         #expect(blocked.map(\.wanted.node) == ["b"] && blocked.first?.by == byHand)
     }
 
-    /// The longest match wins, so the route to the node is made, and the other program's route is reported.
+    /// The longest prefix wins, so the route to the node is added and the foreign route is reported.
     @Test func aForeignRouteToAPartOfASubnetIsReported() throws {
         let plan = try plan(.routes)
         var part = try route("172.16.5.0/24", via: IPv4Address(10, 0, 0, 50))
@@ -147,9 +147,9 @@ struct OverlayPlanTests {
         #expect(blocked.map(\.wanted.node) == ["b"] && blocked.first?.by == part)
     }
 
-    /// From any state the steps lead to the plan: after them no step is left.
+    /// From any state, applying the steps reaches the plan and leaves nothing more to do.
     @Test(arguments: UInt64(1)...40)
-    func stepsLeadToThePlan(seed: UInt64) throws {
+    func stepsConvergeOnPlan(seed: UInt64) throws {
         var generator = SplitMix64(seed: seed)
         let device = try #require(try Self.device())
         let keys = (0..<12).compactMap {

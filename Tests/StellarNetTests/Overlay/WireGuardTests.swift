@@ -52,7 +52,7 @@ struct WireGuardTests {
         """
     }
 
-    @Test func onlyKeysAreKeys() {
+    @Test func rejectsMalformedWireGuardKeys() {
         #expect(Self.keys.allSatisfy { WireGuardKey($0)?.description == $0 })
         // The same 32 bytes, with a last letter that `wg` refuses.
         #expect(WireGuardKey(Self.keys[0].dropLast(2) + "1=") == nil)
@@ -64,7 +64,7 @@ struct WireGuardTests {
         }
     }
 
-    @Test func aNewDeviceGetsEverything() throws {
+    @Test func newDeviceIsFullyConfigured() throws {
         let plan = try plan([try peer(1, at: 2)])
         #expect(
             try changes("(none)\t(none)\t0\toff\n", plan)
@@ -87,7 +87,7 @@ struct WireGuardTests {
         #expect(try changes(dump(endpoint: "10.0.0.9:51820", secondsAgo: 1), plan, after: earlier) == back)
     }
 
-    @Test func behindANATItKeepsTheWayOpen() throws {
+    @Test func sendsKeepalivesBehindNAT() throws {
         let plan = try plan([try peer(1, at: 2)], mtu: nil)
         #expect(
             try changes(dump(endpoint: "10.0.0.2:51820", secondsAgo: 9), plan)
@@ -95,7 +95,7 @@ struct WireGuardTests {
         )
     }
 
-    /// A node without a key, or with that of another, has no tunnel; its subnet is closed all the same.
+    /// A node with a missing or duplicate key gets no tunnel, but its subnet is still made unreachable.
     @Test func withoutATunnelThereIsNoRoute() throws {
         var (plain, copy) = (try peer(2, at: 3), try peer(3 - 1, at: 4))
         plain.tunnel = nil
@@ -120,7 +120,7 @@ struct WireGuardTests {
         #expect(OverlayState(routes: closed).closingSteps(to: try #require(open)).count == 4)
     }
 
-    @Test func aSetuidProgramIsOfTheUserWhoStartedIt() {
+    @Test func setuidProcessReportsRealUser() {
         let status = "Name:\twireguard-go\nPid:\t7\nUid:\t1000\t0\t0\t0\nGid:\t0\t0\t0\t0\n"
         #expect(WireGuardProcess.realUser(status: status) == 1000)
         #expect(WireGuardProcess.realUser(status: "") == nil)

@@ -81,7 +81,7 @@ struct ContainerNetworkTests {
             #expect(first.namespacePath == "\(fixture.directory)/ns/demo.web.0/net")
             #expect(try await network.check("demo.web.0"))
             try await network.verify("demo.web.0")
-            // Again: the same, and no second address.
+            // Attaching again returns the same attachment and allocates no second address.
             #expect(try await network.attach("demo.web.0") == first)
             #expect(try await network.attachment("demo.web.0") == first)
 
@@ -108,7 +108,7 @@ struct ContainerNetworkTests {
             #expect(try await !network.check("demo.web.0"))
             #expect(try await network.check("demo.web.1"))
             try await network.detach("demo.web.1")
-            // Again, and for one that never was.
+            // Detaching is idempotent, even for a container that was never attached.
             try await network.detach("demo.web.1")
             try await network.detach("never.was.0")
         }
@@ -142,7 +142,7 @@ struct ContainerNetworkTests {
     }
 
     /// One set of rules for the node: a container adds none, and missing ones are restored.
-    @Test func rulesBelongToTheNode() async throws {
+    @Test func firewallRulesArePerNode() async throws {
         func rules() async throws -> [String] {
             let saved = try await ChildProcess.check("iptables-save", ["-t", "nat"])
             return FirewallTables(saved).nat.rules.filter { $0.contains("10.213.0.") || $0.contains(Self.bridgeName) }
@@ -250,14 +250,14 @@ struct ContainerNetworkTests {
         }
     }
 
-    @Test func aMisbehavingPluginIsNamedAndUndone() async throws {
+    @Test func misbehavingPluginIsReportedAndCleanedUp() async throws {
         try await TemporaryDirectory.with { directory in
             let hang = "sleep 1000"
             let versions =
                 #"if [ "$CNI_COMMAND" = VERSION ]; then exec /usr/lib/cni/bridge; fi; "#
                 + #"if [ "$CNI_COMMAND" = DEL ]; then exec /usr/lib/cni/bridge; fi; "#
             for (script, expected) in [
-                ("echo garbage", "gave no CNI result but printed"), (hang, "no response within"),
+                ("echo garbage", "returned no CNI result and printed"), (hang, "timed out after"),
                 (#"echo '{"code":11,"msg":"later"}'; exit 1"#, "later (code 11)"),
                 (#"/usr/lib/cni/bridge > /dev/null; echo '{"cniVersion":"1.0.0"}'"#, "no ips returned from cni"),
             ] {
@@ -273,7 +273,7 @@ struct ContainerNetworkTests {
         }
     }
 
-    @Test func aForeignInterfaceIsNotTaken() async throws {
+    @Test func nonBridgeInterfaceIsRejected() async throws {
         let bridge = Bridge("stltestv0", subnet: try #require(IPv4Subnet("10.213.9.0/24")))
         try await RouteSession.open { try $0.createVeth("stltestv0", peer: "stltestv1") }
         let error = await #expect(throws: NetworkError.self) { try await bridge.ensure() }
@@ -288,8 +288,8 @@ struct ContainerNetworkTests {
         }
     }
 
-    /// Containers have the address in their neighbour tables.
-    @Test func theBridgeKeepsItsHardwareAddressWhateverPortsItHas() async throws {
+    /// Containers cache the bridge's MAC address in their ARP tables.
+    @Test func bridgeKeepsMACAddressWhenPortsChange() async throws {
         let bridge = Bridge("stltest2", subnet: try #require(IPv4Subnet("10.213.10.0/24")))
         try await bridge.ensure()
         func hardwareAddress() async throws -> [UInt8] {
@@ -321,7 +321,7 @@ struct ContainerNetworkTests {
     }
 
     /// The bridge may be the host's own, with the host's address; the gateway of an earlier subnet is removed.
-    @Test func theBridgeLosesOnlyGatewaysOfEarlierSubnets() async throws {
+    @Test func bridgeRemovesOnlyStaleGatewayAddresses() async throws {
         let network = try #require(IPv4Subnet("10.212.0.0/14"))
         let first = Bridge("stltest1", subnet: try #require(IPv4Subnet("10.213.8.0/24")), network: network)
         try await first.ensure()
@@ -357,7 +357,7 @@ struct ContainerNetworkTests {
         try await first.remove()
     }
 
-    @Test func routesAreAddedAndDeletedRepeatably() async throws {
+    @Test func routeChangesAreIdempotent() async throws {
         let bridge = Bridge("stltest1", subnet: try #require(IPv4Subnet("10.213.8.0/24")))
         try await bridge.ensure()
         try await RouteSession.open { session in
@@ -387,7 +387,7 @@ struct ContainerNetworkTests {
     }
 
     /// CHECK finds the missing port.
-    @Test func attachRejoinsAnUnpluggedContainer() async throws {
+    @Test func attachReconnectsUnpluggedContainer() async throws {
         try await withNetwork { fixture in
             let network = fixture.network
             let first = try await network.attach("unplugged")
@@ -430,8 +430,8 @@ struct ContainerNetworkTests {
         }
     }
 
-    /// The directory of the daemon may be /usr/sbin, where iproute2 has a program `bridge`.
-    @Test func theDaemonsDirectoryIsSearchedForItsOwnPluginAlone() async throws {
+    /// The daemon's directory may be /usr/sbin, where iproute2 installs its own `bridge` binary.
+    @Test func daemonDirectoryIsSearchedOnlyForIPAMPlugin() async throws {
         try await TemporaryDirectory.with { directory in
             try TemporaryDirectory.write("#!/bin/sh\nexit 9\n".utf8, to: "\(directory)/bridge")
             chmod("\(directory)/bridge", 0o755)
@@ -442,10 +442,10 @@ struct ContainerNetworkTests {
         }
     }
 
-    @Test func missingIptablesIsNamed() throws {
+    @Test func missingIptablesIsReported() throws {
         let error = #expect(throws: NetworkError.self) { try HostPrograms.requireIptables(in: ["/nowhere", "/here"]) }
         #expect(error?.code == .failedPrecondition)
-        for part in ["iptables", "/nowhere, /here", "install Debian's package iptables"] {
+        for part in ["iptables", "/nowhere, /here", "install the Debian package iptables"] {
             #expect(error?.message.contains(part) == true)
         }
         try HostPrograms.requireIptables()

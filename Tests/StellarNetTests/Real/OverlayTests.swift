@@ -169,7 +169,7 @@ struct OverlayTests {
         await hosts.remove()
     }
 
-    @Test func staticRoutesConnectContainersAndEndWhenANodeIsForgotten() async throws {
+    @Test func staticRoutesConnectContainersUntilNodeIsForgotten() async throws {
         try await with(3) { hosts in
             for index in 0..<3 {
                 let outcome = try await hosts.apply(try hosts.plan(.routes, index), index)
@@ -197,7 +197,7 @@ struct OverlayTests {
         }
     }
 
-    /// Another program's route to a node's subnet stays, and is reported.
+    /// A foreign route to a node's subnet is kept and reported.
     @Test func aForeignRouteIsLeftAlone() async throws {
         try await with(2) { hosts in
             try await hosts.ip(hosts.host(0), "route", "add", "172.16.4.0/22", "via", "10.78.0.99")
@@ -271,7 +271,7 @@ struct OverlayTests {
     @Test func vxlanConnectsNetworksAcrossARouter() async throws {
         try await with(3, isRouted: true) { hosts in
             let refused = try await hosts.apply(try hosts.plan(.routes, 0), 0)
-            #expect(refused.routes.allSatisfy { $0.problem?.contains("`vxlan` does not") == true }, "\(refused)")
+            #expect(refused.routes.allSatisfy { $0.problem?.contains("use `vxlan` instead") == true }, "\(refused)")
 
             let mode = OverlayMode.vxlan(networkID: 4242, port: 4789)
             for index in 0..<3 {
@@ -298,7 +298,7 @@ struct OverlayTests {
         }
     }
 
-    @Test func conflictsAreNamedWithTheFix() async throws {
+    @Test func overlayConflictErrorsSuggestFix() async throws {
         try await with(2) { hosts in
             let mode = OverlayMode.vxlan(networkID: 5, port: 4790)
             func refusal() async throws -> String {
@@ -307,7 +307,7 @@ struct OverlayTests {
                 }
                 return "\(error.map { "\($0)" } ?? "")"
             }
-            // A device for every id has the port alone.
+            // A device that accepts every VNI needs the port to itself.
             let other = ["link", "add", "other", "type", "vxlan", "external", "dstport", "4790"]
             try await ChildProcess.check("ip", ["-n", hosts.host(0)] + other)
             try await hosts.ip(hosts.host(0), "link", "set", "other", "up")
@@ -324,11 +324,11 @@ struct OverlayTests {
             // No interface has the host's address.
             try await hosts.ip(hosts.host(0), "address", "flush", "dev", "eth0")
             let nowhere = try await refusal()
-            #expect(nowhere.contains("10.78.0.2 is on no interface"), "\(nowhere)")
+            #expect(nowhere.contains("10.78.0.2 is not assigned to any interface"), "\(nowhere)")
         }
     }
 
-    /// Another id replaces the device, and switching it on does not; another program's device with the id is named.
+    /// Changing the VNI replaces the device, but bringing it up does not. A foreign device with that VNI is reported.
     @Test func theDeviceIsReplacedWhenItsSettingsChange() async throws {
         try await with(2) { hosts in
             func index() async throws -> Int32 {
@@ -361,7 +361,7 @@ struct OverlayTests {
                 try await hosts.apply(try hosts.plan(.vxlan(networkID: 3, port: 4789), 0), 0)
             }
             let text = "\(error.map { "\($0)" } ?? "")"
-            #expect(text.contains("device other of another program") && text.contains("VXLANID"), "\(text)")
+            #expect(text.contains("another VXLAN device (other)") && text.contains("VXLANID"), "\(text)")
         }
     }
 }

@@ -71,7 +71,7 @@ import Testing
     ]
 
     @Test(arguments: lies)
-    func failsTheCallAlone(_ lie: Lie) async throws {
+    func invalidCallFailsWithoutClosingConnection(_ lie: Lie) async throws {
         try await underAttack { address in
             let connection = try RawConnection(to: address)
             try await connection.send(H2.hello + lie.bytes)

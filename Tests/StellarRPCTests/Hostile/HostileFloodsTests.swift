@@ -4,8 +4,9 @@ import StellarRPC
 import StellarTestKit
 import Testing
 
-/// Clients that send much, hold much or never finish. Each would take a gigabyte or a connection for ever; the server's
-/// memory is measured before and after. The bound is loose, since other tests run in this process.
+/// Flooding and slow-client attacks, each of which could exhaust memory or hold a connection forever.
+///
+/// Memory is measured before and after each attack. The bound is loose because other tests share the process.
 @Suite(.serialized) struct HostileFloodsTests {
     private static let memoryBound = 256 << 20
 
@@ -136,10 +137,10 @@ import Testing
         }
     }
 
-    // MARK: - Those who wait
+    // MARK: - Slow clients
 
     @Test(arguments: ["", "PRI * HT", "preface", "half a frame"])
-    func silenceBeforeTheHandshakeEnds(_ kind: String) async throws {
+    func incompleteHandshakeTimesOut(_ kind: String) async throws {
         var limits = RPCServerLimits()
         limits.handshakeTimeout = .milliseconds(300)
         try await underAttack(limits) { address in
@@ -153,7 +154,7 @@ import Testing
         }
     }
 
-    @Test func slowPrefaceEnds() async throws {
+    @Test func slowPrefaceTimesOut() async throws {
         var limits = RPCServerLimits()
         limits.handshakeTimeout = .milliseconds(500)
         try await underAttack(limits) { address in
@@ -168,7 +169,7 @@ import Testing
         }
     }
 
-    @Test func anUnfinishedHeaderBlockEnds() async throws {
+    @Test func incompleteHeaderBlockTimesOut() async throws {
         var limits = RPCServerLimits()
         limits.frameTimeout = .milliseconds(300)
         try await underAttack(limits) { address in
@@ -188,7 +189,7 @@ import Testing
         }
     }
 
-    /// Single bytes are no progress.
+    /// Sending one byte at a time does not count as progress.
     @Test func aTrickledRequestFails() async throws {
         var limits = RPCServerLimits()
         limits.requestTimeout = .milliseconds(500)
@@ -204,7 +205,7 @@ import Testing
         }
     }
 
-    @Test func anIdleConnectionEnds() async throws {
+    @Test func idleConnectionIsClosed() async throws {
         var limits = RPCServerLimits()
         limits.idleTimeout = .milliseconds(300)
         try await underAttack(limits) { address in
@@ -215,7 +216,7 @@ import Testing
     }
 
     /// A hundred streams of a gigabyte each, which the client's window holds back.
-    @Test func zeroWindowHoldsLittle() async throws {
+    @Test func zeroWindowBoundsMemory() async throws {
         try await underAttack { address in
             let before = residentBytes()
             let connection = try RawConnection(to: address)
@@ -259,7 +260,7 @@ import Testing
     }
 
     /// The stream's window holds back a client whose handler reads none of its messages.
-    @Test func anUnreadStreamHoldsLittle() async throws {
+    @Test func unreadStreamBoundsMemory() async throws {
         try await underAttack { address in
             let before = residentBytes()
             let connection = try RawConnection(to: address)

@@ -111,8 +111,8 @@ func underAttack(
         }
     }
 
-    /// The bytes of an honest client, cut at each byte; then the client disconnects.
-    @Test func cutAnywhere() async throws {
+    /// Sends a valid call truncated at every possible offset, then disconnects.
+    @Test func serverSurvivesTruncatedCalls() async throws {
         let call = H2.hello + H2.headers(1, H2.request("Unary")) + H2.data(1, H2.message([1, 2, 3]), end: true)
         try await underAttack { address in
             for count in 0..<call.count {

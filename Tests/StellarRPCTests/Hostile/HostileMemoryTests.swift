@@ -23,7 +23,8 @@ import Testing
         try await underAttack(limits, check: check, attack)
     }
 
-    /// Those that were sent away learn why; those that stay hold less than the limit; a good client is served all the while.
+    /// Checks that dropped connections get a reason, the rest stay under the limit, and a normal client is still
+    /// served.
     private static func expectBounded(_ connections: [RawConnection], _ address: RPCAddress) async throws {
         try await withClient(address) { client -> Void in
             try await eventually("the server sheds", within: .seconds(60)) { () -> Bool? in
@@ -70,7 +71,7 @@ import Testing
     }
 
     /// Unary requests that never end.
-    @Test func requestsOfAllConnections() async throws {
+    @Test func incompleteRequestsCountTowardMemoryLimit() async throws {
         try await Self.underLimit { address in
             let more = Array(repeating: UInt8(1), count: 16_000)
             let first = H2.message(more, length: 1 << 20)
@@ -79,7 +80,7 @@ import Testing
     }
 
     /// Small requests that take a thousand times their size once they are decoded, for as long as their handlers work.
-    @Test func requestsThatHandlersWorkWith() async throws {
+    @Test func decodedRequestsCountTowardMemoryLimit() async throws {
         struct OneFieldPerByte: RPCRequestCheck {
             func check(_ request: ByteBuffer, of method: RPCMethod) -> Int { request.readableBytes }
         }
@@ -97,8 +98,8 @@ import Testing
         }
     }
 
-    /// Large requests of one host wait for each other (``HostTurns``).
-    @Test func requestsThatWaitForTheirTurn() async throws {
+    /// Large requests of one host wait for each other (``PerHostSerializer``).
+    @Test func throttledRequestsCountTowardMemoryLimit() async throws {
         final class OneForEver: RPCRequestCheck {
             let isOver = Atomic(false)
 
@@ -129,7 +130,7 @@ import Testing
     }
 
     /// Messages that a handler never reads.
-    @Test func messagesThatNobodyReads() async throws {
+    @Test func unreadMessagesCountTowardMemoryLimit() async throws {
         try await Self.underLimit { address in
             let message = H2.message(Array(repeating: 1, count: 16_000))
             let connections = try await Self.connect(address, "Deaf", first: message, more: message)
@@ -138,7 +139,7 @@ import Testing
     }
 
     /// Responses that the client's window holds back.
-    @Test func responsesOfAllConnections() async throws {
+    @Test func unsentResponsesCountTowardMemoryLimit() async throws {
         try await Self.underLimit { address in
             var connections: [RawConnection] = []
             for _ in 0..<Self.clients {
@@ -155,10 +156,10 @@ import Testing
         }
     }
 
-    // MARK: - Streams at a time
+    // MARK: - Concurrent streams
 
     /// The server refuses streams over the limit until the client has acknowledged it; then it closes the connection.
-    @Test func moreStreamsThanAllowed() async throws {
+    @Test func serverEnforcesStreamLimit() async throws {
         var limits = RPCServerLimits()
         limits.maxConcurrentStreams = 5
         try await underAttack(limits) { address in
@@ -179,7 +180,7 @@ import Testing
     }
 
     /// This project's client waits instead.
-    @Test func ourClientKeepsToTheLimit() async throws {
+    @Test func clientRespectsStreamLimit() async throws {
         let open = Mutex((now: 0, most: 0))
         let methods: [RPCMethodHandler] = [
             .unary(bytes: "Count") { _, _ in

@@ -140,7 +140,7 @@ final class RawConnection {
     }
 }
 
-/// HTTP/2 by hand (RFC 9113, section 4.1), right or wrong.
+/// Builds raw HTTP/2 frames (RFC 9113, section 4.1), including invalid ones.
 enum H2 {
     static let preface = Array("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".utf8)
     static let hello = preface + frame(4)

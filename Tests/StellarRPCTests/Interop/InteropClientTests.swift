@@ -33,7 +33,7 @@ import Testing
         }
     }
 
-    @Test func unaryOfManySizesAndManyAtATime() async throws {
+    @Test func unaryCallsOfVariousSizesAndConcurrency() async throws {
         try await withPython { client, _ in
             for size in [0, 1, 5, 16_383, 16_384, 65_535, 65_536, 1_000_000] {
                 let bytes = ByteBuffer(repeating: 7, count: size)
@@ -170,7 +170,7 @@ import Testing
         }
     }
 
-    @Test func overLimitsOfEitherSide() async throws {
+    @Test func oversizedMessagesFailOnEitherSide() async throws {
         try await withPython { client, _ in
             let tooLarge = await failure {
                 _ = try await client.unary(method("Large"), ByteBuffer(string: "\(17 << 20)"))

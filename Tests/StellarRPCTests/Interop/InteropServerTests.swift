@@ -84,7 +84,7 @@ import Testing
     }
 
     /// Without a certificate, or with one of another authority, no call reaches a handler.
-    @Test func mutualTLSRefusesStrangers() async throws {
+    @Test func mutualTLSRejectsUnauthenticatedClients() async throws {
         try await TLSFixture.with { fixture in
             let other = try await TestAuthority(directory: fixture.directory, name: "other")
             let stranger = try await other.issue("stranger", for: .client)
@@ -104,7 +104,7 @@ import Testing
                     tls: [other.certificate, fixture.client.certificate, fixture.client.key]
                 )
                 try await InteropPython.run("untrusted", against: "\(address)")
-                // And those who may are served.
+                // A client with a valid certificate is served.
                 let files = [ca, fixture.client.certificate, fixture.client.key]
                 try await InteropPython.run("who", against: "\(address)", tls: files)
             }

@@ -15,7 +15,7 @@ import Testing
         #expect(budget.total == 65)
     }
 
-    @Test func reportsReplace() {
+    @Test func newReportReplacesPreviousOne() {
         var budget = BufferBudget<Int>(limit: 100)
         #expect(budget.report(1, 90) == nil)
         #expect(budget.report(1, 95) == nil)
@@ -27,7 +27,7 @@ import Testing
         #expect(budget.total == 0)
     }
 
-    @Test func oneAlone() {
+    @Test func singleHolderOverLimitIsDropped() {
         var budget = BufferBudget<Int>(limit: 100)
         #expect(budget.report(1, 101) == 1)
         // It reports that it holds less.
@@ -35,7 +35,7 @@ import Testing
         #expect(budget.total == 60)
     }
 
-    @Test func sameSizesInOrder() {
+    @Test func tiesAreBrokenDeterministically() {
         var budget = BufferBudget<Int>(limit: 100)
         for holder in 1...10 { #expect(budget.report(holder, 10) == nil) }
         #expect(budget.report(11, 10) == 11)

@@ -60,7 +60,7 @@ import Testing
 
     /// containerd 2 ends the wait for a container this way when its grace period is over.
     @Test(arguments: [(9, RPCCode.cancelled), (10, .deadlineExceeded)])
-    func aCancelAtTheDeadlineMeansThatItPassed(seconds: Int, code: RPCCode) {
+    func cancelAtDeadlineIsReportedAsDeadlineExceeded(seconds: Int, code: RPCCode) {
         var machine = Self.machine()
         machine.start(
             1,
@@ -78,7 +78,7 @@ import Testing
         #expect(codes == [code])
     }
 
-    @Test func aConnectEndsWithoutAStream() {
+    @Test func connectCompletesWithoutOpeningStream() {
         var machine = Self.machine()
         machine.connect(1, waitsForReady: false, now: Self.start)
         #expect(machine.effects().first == .connect(1))
@@ -108,7 +108,7 @@ import Testing
         _ = machine.effects()
         machine.deadlinePassed(1)
         #expect(
-            machine.effects() == [.end(1, RPCError(.deadlineExceeded, "the deadline passed"), trailers: [:])]
+            machine.effects() == [.end(1, RPCError(.deadlineExceeded, "deadline exceeded"), trailers: [:])]
         )
         machine.receive(.settings(maxConcurrentStreams: 100), from: 1, now: Self.start)
         #expect(machine.effects().first == .open(2, on: 1, stream: 1))
@@ -233,7 +233,7 @@ import Testing
 
     // MARK: Connections
 
-    @Test func aFailedAttemptFailsAllCallsButThoseThatWaitForReady() {
+    @Test func connectFailureFailsCallsWithoutWaitForReady() {
         var machine = Self.machine()
         machine.begin(1)
         machine.begin(2, waitsForReady: true)

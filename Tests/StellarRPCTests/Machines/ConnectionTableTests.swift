@@ -10,7 +10,7 @@ struct ConnectionTableTests {
         return table
     }
 
-    @Test func theOldestIdleConnectionOfTheHostWithTheMostYields() {
+    @Test func evictsOldestIdleConnectionOfLargestHost() {
         var table = table(["a", "b", "b", "b"], busy: [1])
         #expect(table.add(9, from: "c", isBusy: { false }) == .inPlace(of: 2))
         #expect(table.count == 4)
@@ -18,23 +18,23 @@ struct ConnectionTableTests {
         #expect(table.add(10, from: "b", isBusy: { false }) == .inPlace(of: 3))
     }
 
-    /// The host with the most has a call on each.
-    @Test func anIdleConnectionYieldsBeforeOneWithCalls() {
+    /// All connections of the largest host are busy.
+    @Test func evictsIdleConnectionsBeforeBusyOnes() {
         var table = table(["a", "a", "a", "b"], busy: [0, 1, 2])
         #expect(table.add(9, from: "c", isBusy: { true }) == .inPlace(of: 3))
-        // But not to a host that has more than its own.
+        // A host cannot evict a connection of a host that has fewer.
         var other = self.table(["a", "a", "a", "b"], busy: [0, 1, 2])
         #expect(other.add(9, from: "a", isBusy: { true }) == .refused)
     }
 
-    @Test func callsYieldOnlyToHostsWithFewer() {
+    @Test func evictsBusyConnectionOnlyForSmallerHost() {
         var table = table(["b", "b", "b"], busy: [0, 1, 2])
         #expect(table.add(9, from: "b", isBusy: { true }) == .refused)
         #expect(table.add(10, from: "c", isBusy: { true }) == .inPlace(of: 0))
         #expect(table.add(11, from: "c", isBusy: { true }) == .refused)
     }
 
-    @Test func aClosedConnectionFreesItsPlace() {
+    @Test func closingConnectionFreesCapacity() {
         var table = table(["a", "a"], busy: [0, 1])
         table.remove(0)
         table.remove(0)

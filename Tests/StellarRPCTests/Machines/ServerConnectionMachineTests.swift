@@ -16,7 +16,7 @@ import Testing
             ]
         )
     ])
-    static let calm = "the client stayed without calls after GOAWAY"
+    static let calm = "the client stayed connected and idle after GOAWAY"
 
     static func headers(_ method: String, _ more: [HTTP2Header] = []) -> [HTTP2Header] {
         [
@@ -69,7 +69,7 @@ import Testing
         #expect(machine.effects() == [.forget(1)])
     }
 
-    @Test func aHandlerThatReads() {
+    @Test func streamingHandlerReceivesRequests() {
         var machine = Self.machine()
         machine.receive(.headers(stream: 1, fields: Self.headers("Many"), endStream: false), now: Self.start)
         #expect(machine.effects() == [.accept(1, RequestHead(path: "/s/Many"), method: 1), .start(1, nil)])
@@ -90,7 +90,7 @@ import Testing
         #expect(machine.effects() == [])
     }
 
-    @Test func aResponseBeforeTheRequestsEndResetsTheStream() {
+    @Test func responseBeforeEndOfRequestResetsStream() {
         var machine = Self.machine()
         machine.receive(.headers(stream: 1, fields: Self.headers("None"), endStream: false), now: Self.start)
         let fields =
@@ -130,7 +130,7 @@ import Testing
     }
 
     /// A handler that answers at once must not win against the timer.
-    @Test func aTimeoutOfZeroStartsNoHandler() {
+    @Test func zeroTimeoutDoesNotStartHandler() {
         var machine = Self.machine()
         let fields = Self.headers("Many") + [HTTP2Header("grpc-timeout", "0n")]
         machine.receive(.headers(stream: 1, fields: fields, endStream: true), now: Self.start)
@@ -161,7 +161,7 @@ import Testing
 
     // MARK: Memory
 
-    @Test func oneConnectionsRequestsAreBounded() {
+    @Test func bufferedRequestsAreLimitedPerConnection() {
         var machine = Self.machine { $0.limits.maxBufferedBytes = 1000 }
         let part = Self.message(Array(repeating: 1, count: 600), length: 5000)
         for stream in [1, 3] as [Int32] {
@@ -352,7 +352,7 @@ import Testing
         #expect(machine.effects().last == .closeAfterWriting(nil))
     }
 
-    @Test func drainingBeforeTheChannelIsThere() {
+    @Test func drainingBeforeChannelIsActive() {
         var machine = ServerConnectionMachine(methods: Self.methods, configuration: .init(), now: Self.start)
         machine.drain()
         #expect(machine.effects() == [.close("the server is shutting down")])

@@ -149,7 +149,7 @@ import Testing
     }
 
     /// In any order of events, a machine ends at most once, has no effects afterwards, and never traps.
-    @Test(arguments: 0..<200) func anyOrder(seed: UInt64) {
+    @Test(arguments: 0..<200) func randomEventOrderIsSafe(seed: UInt64) {
         var random = SplitMix64(seed: seed)
         var client = ClientStreamMachine(maxMessageSize: 50, expectsSingleResponse: .random(using: &random))
         var server = ServerStreamMachine(maxMessageSize: 50)

@@ -72,7 +72,7 @@ import Testing
     ]
 
     @Test(arguments: responses)
-    func theResponseEndsTheCallWith(_ response: Response) {
+    func responseMapsToExpectedStatus(_ response: Response) {
         var machine = ClientStreamMachine(maxMessageSize: 100, expectsSingleResponse: false)
         var effects: [ClientStreamMachine.Effect] = []
         for step in response.steps {
@@ -141,7 +141,7 @@ import Testing
 
     // MARK: Connections
 
-    @Test func headersOverTheLimitFailTheCallAlone() {
+    @Test func oversizedHeadersFailOnlyTheirCall() {
         var machine = ClientMachineTests.machine(open: 1...2)
         machine.receive(.headersTooLarge(stream: 1), from: 1, now: Self.start)
         let effects = machine.effects()
@@ -169,7 +169,7 @@ import Testing
     }
 
     /// RFC 9113 section 5.1.1: a client without numbers left uses another connection.
-    @Test func aConnectionWithoutStreamNumbersIsReplaced() {
+    @Test func reconnectsWhenStreamIDsAreExhausted() {
         var machine = ClientMachineTests.machine(open: 1...1)
         machine.connections[1]?.nextStream = Int(Int32.max)
         machine.begin(2)

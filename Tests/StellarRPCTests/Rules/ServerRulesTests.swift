@@ -54,7 +54,7 @@ import Testing
     ]
 
     @Test(arguments: calls)
-    func endsTheCallWith(_ call: Call) async throws {
+    func callEndsWithExpectedStatus(_ call: Call) async throws {
         try await withServer([InteropService().service]) { _, address in
             let connection = try RawConnection(to: address)
             try await connection.send(H2.hello + call.bytes)
@@ -65,7 +65,7 @@ import Testing
     }
 
     @Test(arguments: ["/x", "x", "/", "//", "/a/", "*"])
-    func aPathThatIsNotServiceAndMethodIsUnimplemented(path: String) {
+    func malformedPathIsUnimplemented(path: String) {
         let error = #expect(throws: RPCError.self) { try MethodTable([InteropService().service]).find(path) }
         #expect(error?.code == .unimplemented)
     }
@@ -160,8 +160,8 @@ import Testing
         }
     }
 
-    /// RFC 9113 section 6.8: the first GOAWAY refuses nothing, the second names the last stream that is served. The open call
-    /// ends normally; a later stream is not served.
+    /// RFC 9113 section 6.8: the first GOAWAY refuses nothing, the second names the last stream that is served. The
+    /// open call ends normally; a later stream is not served.
     @Test func shutdownServesTheOpenCallAndIgnoresLaterStreams() async throws {
         let server = RPCServer(services: [InteropService().service])
         let address = try await server.bind(.tcp(host: "127.0.0.1", port: 0))
@@ -189,7 +189,7 @@ import Testing
     }
 
     /// Peers limit header lists; a longer text would lose the status too.
-    @Test func aLongStatusMessageIsCut() throws {
+    @Test func longStatusMessageIsTruncated() throws {
         var machine = ServerStreamMachine(maxMessageSize: 100)
         _ = machine.receive(headers: StreamMachineTests.request, endStream: true)
         let effects = machine.finish(RPCError(.aborted, String(repeating: "ä", count: 5000)), trailers: [:])

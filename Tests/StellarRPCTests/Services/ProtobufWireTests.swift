@@ -32,11 +32,11 @@ import Testing
         #expect(read.map(\.value)[2...] == [.fixed32(1), .fixed64(0x8000_0000_0000_0001), .group])
     }
 
-    @Test func refusesWhatIsNotProtobuf() {
-        #expect(malformed([0x80]) == "a tag is cut")
-        #expect(malformed([0x00, 1]) == "field number 0")
-        #expect(malformed([0x08]) == "field 1 is cut")
-        #expect(malformed([0x08, 0x80]) == "field 1 is cut")
+    @Test func rejectsMalformedProtobuf() {
+        #expect(malformed([0x80]) == "a tag is truncated")
+        #expect(malformed([0x00, 1]) == "invalid field number 0")
+        #expect(malformed([0x08]) == "field 1 is truncated")
+        #expect(malformed([0x08, 0x80]) == "field 1 is truncated")
         #expect(
             malformed([0x08] + Array(repeating: 0xff, count: 9) + [2]) == "field 1 is a number of more than 64 bits"
         )
@@ -46,15 +46,15 @@ import Testing
             malformed([0x12, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 0])
                 == "field 2 has a length of 18446744073709551615 bytes, but 1 are left"
         )
-        #expect(malformed([0x1d, 1, 2, 3]) == "field 3 is cut")
-        #expect(malformed([0x21, 1, 2, 3, 4, 5, 6, 7]) == "field 4 is cut")
+        #expect(malformed([0x1d, 1, 2, 3]) == "field 3 is truncated")
+        #expect(malformed([0x21, 1, 2, 3, 4, 5, 6, 7]) == "field 4 is truncated")
         #expect(malformed([0x0e, 1]) == "field 1 has wire type 6, which does not exist")
         #expect(malformed([0x0f, 1]) == "field 1 has wire type 7, which does not exist")
-        #expect(malformed([0x0c]) == "field 1: the end of a group without its start")
-        #expect(malformed([0x0b]) == "field 1 is cut")
+        #expect(malformed([0x0c]) == "field 1: group end without a group start")
+        #expect(malformed([0x0b]) == "field 1 is truncated")
         #expect(malformed([0x0b, 0x14]) == "group 1 ends as 2")
-        #expect(malformed(Array(repeating: 0x0b, count: 1_000_000)) == "groups nested too deep")
-        #expect(malformed([0xff, 0xff, 0xff, 0xff, 0x7f, 1]) == "field number 4294967295")
+        #expect(malformed(Array(repeating: 0x0b, count: 1_000_000)) == "groups nested too deeply")
+        #expect(malformed([0xff, 0xff, 0xff, 0xff, 0x7f, 1]) == "invalid field number 4294967295")
     }
 
     @Test func largestNumbers() throws {
@@ -70,7 +70,7 @@ import Testing
         #expect(throws: ProtobufReader.Malformed.self) { try read[1].string() }
     }
 
-    @Test func writesWhatItReads() throws {
+    @Test func writerOutputRoundTrips() throws {
         var writer = ProtobufWriter()
         writer.write(Int32(-1), field: 1)
         writer.write(Int32(0), field: 2)

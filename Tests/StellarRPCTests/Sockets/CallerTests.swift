@@ -31,7 +31,7 @@ import Testing
         return seen.withLock { $0 }
     }
 
-    @Test func aPlainCallerHasAnAddressAlone() async throws {
+    @Test func plaintextCallerHasOnlyAnAddress() async throws {
         let caller = try #require(try await caller())
         #expect(caller.transport == .tcp)
         #expect(caller.address.hasPrefix("127.0.0.1:"))
@@ -145,7 +145,7 @@ import Testing
     }
 
     /// An authorizer that cannot decide refuses.
-    @Test func anErrorOfAnAuthorizerRefuses() async throws {
+    @Test func authorizerErrorRejectsCall() async throws {
         try await withLoopback(echoMethods, authorizer: Authorizer { _, _ in throw OddError() }) { client, _ in
             let error = await failure { try await client.unary(method("Unary"), ByteBuffer()) }
             #expect(error?.code == .unknown)

@@ -51,7 +51,7 @@ import Testing
         #expect(second.openedStreams == [1])
     }
 
-    @Test func aCallBehindGoAwayIsSentToTheNextConnection() async throws {
+    @Test func callRefusedByGoAwayIsRetriedOnNewConnection() async throws {
         let result = try await withCall("again") { server, _, _ in
             let first = try await server.accept()
             try await first.send(H2.serverHello)

@@ -7,7 +7,7 @@ import Testing
 /// The graceful shutdown of a server, seen by its clients.
 @Suite(.timeLimit(.minutes(5))) struct DrainTests {
     /// The open call ends on the first server; later calls go to the second one.
-    @Test func openCallsEndAndNewOnesGoOn() async throws {
+    @Test func openCallsFinishAndNewCallsUseNewServer() async throws {
         let (started, start) = AsyncStream.makeStream(of: Void.self)
         let (gate, open) = AsyncStream.makeStream(of: Void.self)
         func methods(_ name: String) -> [RPCMethodHandler] {

@@ -20,7 +20,7 @@ import Testing
         }
     }
 
-    @Test func bothOrNoneSpeakTLS() async throws {
+    @Test func connectsIfBothSidesAgreeOnTLS() async throws {
         try await TLSFixture.with { fixture in
             let good = try await outcome(server: fixture.serverConfiguration, client: fixture.clientConfiguration)
             #expect(good == nil)
@@ -28,7 +28,7 @@ import Testing
         }
     }
 
-    @Test func aPlainClientLearnsThatTheServerSpeaksTLS() async throws {
+    @Test func plaintextClientReportsTLSRequired() async throws {
         try await TLSFixture.with { fixture in
             let error = try await outcome(server: fixture.mutualServerConfiguration, client: nil)
             #expect(error?.code == .unavailable)
@@ -37,7 +37,7 @@ import Testing
         }
     }
 
-    @Test func aClientLearnsThatTheServerSpeaksNoTLS() async throws {
+    @Test func tlsClientReportsPlaintextServer() async throws {
         try await TLSFixture.with { fixture in
             let error = try await outcome(server: nil, client: fixture.clientConfiguration)
             #expect(error?.code == .unavailable)
@@ -45,8 +45,9 @@ import Testing
         }
     }
 
-    /// With TLS 1.3 the client finishes before the server checks its certificate, and gets the error with its first call.
-    @Test func aClientWithoutCertificateLearnsWhy() async throws {
+    /// With TLS 1.3 the client finishes before the server checks its certificate, and gets the error with its first
+    /// call.
+    @Test func clientReportsMissingCertificate() async throws {
         try await TLSFixture.with { fixture in
             let error = try await outcome(
                 server: fixture.mutualServerConfiguration,

@@ -77,7 +77,7 @@ import Testing
     }
 
     @Test(arguments: ["", ".", "a\0b"])
-    func refusesNamesThatWouldSwitchTheCheckOff(host: String) async throws {
+    func rejectsNamesThatWouldDisableVerification(host: String) async throws {
         try await TLSFixture.with { fixture in
             let source = try TLSContextSource(client: fixture.clientConfiguration, logger: .silent)
             #expect(throws: RPCTLSError.self) { _ = try source.makeEngine(host: host) }
@@ -124,7 +124,7 @@ import Testing
                 pair.atClient.error?.message.hasPrefix("the certificate of localhost expired on ") == true,
                 "\(pair.atClient.error as Any)"
             )
-            #expect(pair.atServer.error?.message == "the peer finds our certificate expired")
+            #expect(pair.atServer.error?.message == "the peer says our certificate has expired")
         }
     }
 
@@ -161,7 +161,7 @@ import Testing
         }
     }
 
-    @Test func mutualRefusesAServerCertificateAsAClients() async throws {
+    @Test func mutualTLSRejectsServerCertificateFromClient() async throws {
         try await TLSFixture.with { fixture in
             var configuration = fixture.clientConfiguration
             configuration.identity = fixture.identity(fixture.server)
@@ -172,7 +172,7 @@ import Testing
         }
     }
 
-    @Test func mutualRefusesACertificateWithoutAUse() async throws {
+    @Test func mutualTLSRejectsCertificateWithoutExtendedKeyUsage() async throws {
         try await TLSFixture.with { fixture in
             var configuration = fixture.clientConfiguration
             configuration.identity = fixture.identity(try await fixture.authority.issue("any", for: nil))
@@ -183,7 +183,7 @@ import Testing
         }
     }
 
-    @Test func mutualRefusesAStrangersCertificate() async throws {
+    @Test func mutualTLSRejectsCertificateFromUnknownCA() async throws {
         try await TLSFixture.with { fixture in
             let other = try await TestAuthority(directory: fixture.directory, name: "other")
             let stranger = try await other.issue("stranger", for: .client)
@@ -350,7 +350,7 @@ import Testing
     }
 
     /// From a fixed seed: bytes of a real handshake, changed at random, never trap and never establish a wrong session.
-    @Test func changedHandshakesNeverTrap() async throws {
+    @Test func corruptedHandshakesNeverCrash() async throws {
         try await TLSFixture.with { fixture in
             let clients = try TLSContextSource(client: fixture.mutualClientConfiguration, logger: .silent)
             let servers = try TLSContextSource(server: fixture.mutualServerConfiguration, logger: .silent)

@@ -39,11 +39,11 @@ import Testing
                     == "key \(fixture.client.key) does not match certificate \(certificate)"
             )
             #expect(
-                message(server(key, key)) == "certificate \(key) is not PEM: it has no BEGIN line for one"
+                message(server(key, key)) == "certificate \(key) is not PEM: it has no matching BEGIN line"
             )
             #expect(
                 message(server(certificate, certificate))
-                    == "key \(certificate) is not PEM: it has no BEGIN line for one"
+                    == "key \(certificate) is not PEM: it has no matching BEGIN line"
             )
             try TemporaryDirectory.write(
                 "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n".utf8,
@@ -70,7 +70,7 @@ import Testing
                     == "CA certificate \(directory)/none.pem cannot be read: No such file or directory"
             )
             #expect(
-                message(roots(.file(key))) == "CA certificate \(key) is not PEM: it has no BEGIN line for one"
+                message(roots(.file(key))) == "CA certificate \(key) is not PEM: it has no matching BEGIN line"
             )
             #expect(
                 message(roots(.directory("\(directory)/none")))

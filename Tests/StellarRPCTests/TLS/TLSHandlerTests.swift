@@ -98,7 +98,7 @@ import Testing
             wire.server.embeddedEventLoop.advanceTime(by: .milliseconds(1))
             #expect(
                 wire.atServer.seen == [
-                    "error the TLS handshake was not done within 3.0 seconds", "inactive",
+                    "error the TLS handshake did not finish within 3.0 seconds", "inactive",
                 ]
             )
         }

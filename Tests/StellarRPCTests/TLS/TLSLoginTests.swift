@@ -21,7 +21,7 @@ import Testing
         return .init(trustRoots: .file(path), identity: .init(certificateFile: path, privateKeyFile: path))
     }
 
-    @Test func eachOrderOfThePartsConnects() async throws {
+    @Test func pemBlocksMayBeInAnyOrder() async throws {
         try await TLSFixture.with { fixture in
             let (own, key, authority) = (fixture.client.certificate, fixture.client.key, fixture.authority.certificate)
             // During a rotation, the authority that counts may be the second.
@@ -51,7 +51,7 @@ import Testing
         }
     }
 
-    @Test func aServerOfAnotherAuthorityIsRefused() async throws {
+    @Test func serverFromAnotherCAIsRejected() async throws {
         try await TLSFixture.with { fixture in
             try await TLSFixture.with { foreign in
                 let parts = [fixture.client.certificate, fixture.authority.certificate, fixture.client.key]
@@ -63,7 +63,7 @@ import Testing
         }
     }
 
-    @Test func aWrongFileIsExplained() async throws {
+    @Test func invalidLoginFileReportsReason() async throws {
         try await TLSFixture.with { fixture in
             let (own, key, authority) = (fixture.client.certificate, fixture.client.key, fixture.authority.certificate)
             let (garbage, empty) = ("\(fixture.directory)/garbage", "\(fixture.directory)/empty")

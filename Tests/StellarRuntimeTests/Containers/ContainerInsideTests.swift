@@ -25,7 +25,7 @@ struct ContainerInsideTests {
         }
     }
 
-    @Test func serviceOverridesArgumentsEnvironmentAndFolder() async throws {
+    @Test func serviceOverridesArgumentsEnvironmentAndWorkingDirectory() async throws {
         try await Workshop.with {
             $0.entrypoint = ["/bin/echo", "entry"]
             $0.command = ["point"]
@@ -43,7 +43,7 @@ struct ContainerInsideTests {
         }
     }
 
-    @Test func mountsExistAndReadOnlyHolds() async throws {
+    @Test func mountsExistAndReadOnlyIsEnforced() async throws {
         try await Workshop.with { shop in
             let source = "\(shop.folder)/data/deep"
             let files = "\(shop.folder)/files"
@@ -184,7 +184,7 @@ struct ContainerInsideTests {
         }
     }
 
-    @Test func theFilterRefusesCallsThatReachOut() async throws {
+    @Test func seccompBlocksDangerousSystemCalls() async throws {
         try await Workshop.with { shop in
             let script = """
                 mkdir /m

@@ -73,7 +73,7 @@ struct ContainerLifeTests {
         }
     }
 
-    @Test func everyStepMayBeRepeated() async throws {
+    @Test func everyLifecycleStepIsIdempotent() async throws {
         try await Workshop.with { shop in
             let id = "demo.web.0"
             let specification = shop.specification(id, "echo up; sleep 1000")
@@ -115,14 +115,14 @@ struct ContainerLifeTests {
         }
     }
 
-    @Test func containersOfOthersStay() async throws {
+    @Test func otherClientsContainersAreKept() async throws {
         try await Workshop.with { shop in
             try await shop.containerd.ctr("containers", "create", shop.image, "demo.web.0")
             let error = await #expect(throws: RPCError.self) {
                 try await shop.runtime.create(shop.specification("demo.web.0", "true"))
             }
             #expect(error?.code == .alreadyExists)
-            #expect(error?.message.contains("is not Stellar's") == true)
+            #expect(error?.message.contains("is not managed by Stellar") == true)
             #expect(try await shop.runtime.sweep(keeping: []).filter { $0.hasPrefix("container") } == [])
             #expect(try await shop.containerd.ctr("containers", "ls", "-q") == "demo.web.0\n")
         }
@@ -199,7 +199,7 @@ struct ContainerLifeTests {
         }
     }
 
-    @Test func aMissingProgramLeavesNoTask() async throws {
+    @Test func missingBinaryLeavesNoTask() async throws {
         try await Workshop.with { shop in
             let id = "demo.web.0"
             try await shop.runtime.create(shop.specification(id, "") { $0.process.args = ["/no/such/program"] })

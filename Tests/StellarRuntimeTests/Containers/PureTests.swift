@@ -6,7 +6,7 @@ import Testing
 @testable import StellarRuntime
 
 struct RuntimeNameTests {
-    @Test func legacyRuntimesAreUsedWhereTheyExist() {
+    @Test func legacyRuntimesAreUsedIfAvailable() {
         let linux = "io.containerd.runtime.v1.linux"
         #expect(RuntimeName.resolve(linux, hasLinux: true, major: 1) == linux)
         #expect(RuntimeName.resolve(linux, hasLinux: false, major: 1) == "io.containerd.runc.v2")
@@ -31,7 +31,7 @@ struct ExitStatusTests {
 }
 
 struct LogNameTests {
-    @Test func outputAndErrorsAreTwoNamesOfOneFile() {
+    @Test func stdoutAndStderrUseDistinctPathsToOneLog() {
         let names = ContainerRuntime.outputs("/var/log/x")
         #expect(names.stdout == "/var/log/x")
         #expect(names.stderr == "/./var/log/x")
@@ -39,7 +39,7 @@ struct LogNameTests {
 }
 
 struct DeadlineTests {
-    @Test func deadlinesOfContainerdAreDeadlines() {
+    @Test func containerdTimeoutsMapToDeadlineExceeded() {
         let runtime = ContainerRuntime(address: "/run/no/such.sock", namespace: "x", logger: Logger(label: "x"))
         func code(_ code: RPCCode, _ text: String) -> RPCCode {
             runtime.explained(RPCError(code, text), about: "it").code
@@ -53,7 +53,7 @@ struct DeadlineTests {
 
 struct ExplainedErrorTests {
     /// containerd 1.6's error when its runtime of version 1 is disabled: it then loads no task service at all.
-    @Test func aMissingContainerdServiceIsNamedWithTheFix() async {
+    @Test func missingContainerdServiceErrorSuggestsFix() async {
         let runtime = ContainerRuntime(address: "/run/x.sock", namespace: "x", logger: Logger(label: "test"))
         let error = RPCError(.unimplemented, "unknown service containerd.services.tasks.v1.Tasks")
         let explained = runtime.explained(error, about: "container \"a.b.0\"")

@@ -10,9 +10,9 @@ import Testing
 struct RestartTests {
     private static let quickRestarts = 10
 
-    /// A new task right after the end of the old one: nothing of the old task may block or end it.
+    /// The old task must not block or kill a new task that starts immediately after it.
     @Test(arguments: ["io.containerd.runc.v2", "io.containerd.runc.v1", "io.containerd.runtime.v1.linux"])
-    func aTaskCanFollowAnotherAtOnce(runtimeName: String) async throws {
+    func taskCanBeRecreatedImmediately(runtimeName: String) async throws {
         try await Workshop.with { shop in
             let id = "demo.quick.0"
             try await shop.runtime.create(
@@ -31,9 +31,9 @@ struct RestartTests {
         }
     }
 
-    /// Programs that end by themselves; each new task replaces the ended one.
+    /// The processes exit on their own, and each new task replaces the previous one.
     @Test(arguments: ["io.containerd.runc.v2", "io.containerd.runtime.v1.linux"])
-    func aNewTaskReplacesAnEndedOne(runtimeName: String) async throws {
+    func newTaskReplacesExitedTask(runtimeName: String) async throws {
         try await Workshop.with { shop in
             let id = "demo.quick.0"
             try await shop.runtime.create(shop.specification(id, "exit 7") { $0.runtime = runtimeName })
@@ -46,10 +46,9 @@ struct RestartTests {
         }
     }
 
-    /// A task's folder that containerd failed to remove, or the hidden one that blocks its removal: with either,
-    /// containerd 1.6 makes no task of this container any more.
+    /// With a leftover bundle or its hidden copy, containerd 1.6 can no longer create a task for the container.
     @Test(arguments: ["io.containerd.runc.v2", "io.containerd.runtime.v1.linux"], [false, true])
-    func aLeftBundleDoesNotPreventATask(runtimeName: String, isHidden: Bool) async throws {
+    func orphanedBundleDoesNotBlockNewTask(runtimeName: String, isHidden: Bool) async throws {
         try await Workshop.with { shop in
             let id = "demo.left.0"
             try await shop.runtime.create(shop.specification(id, "exec sleep 1000") { $0.runtime = runtimeName })
@@ -77,8 +76,8 @@ struct RestartTests {
         }
     }
 
-    /// containerd's restart monitor starts containers with its label. Stellar's have none: stopped containers stay
-    /// stopped, and ended ones wait for the daemon.
+    /// containerd's restart monitor restarts containers that have its label. Stellar's do not, so they stay stopped
+    /// until the daemon starts them.
     @Test func containerdsRestartMonitorDoesNotStartStellarsContainers() async throws {
         let monitor = "[plugins.\"io.containerd.internal.v1.restart\"]\ninterval = \"100ms\""
         try await Workshop.with(containerdConfiguration: monitor) { shop in

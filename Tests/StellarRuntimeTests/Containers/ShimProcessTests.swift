@@ -22,7 +22,7 @@ struct ShimProcessTests {
     }
 
     @Test(arguments: ["start", "-bundle /run/x/a.b.0 delete"])
-    func startAndDeleteArePassing(_ end: String) {
+    func startAndDeleteShimsAreShortLived(_ end: String) {
         let line = "/usr/bin/containerd-shim-runc-v2 -namespace default -address /run/c.sock -id a.b.0 \(end)"
         #expect(shim(line)?.container == "a.b.0" && shim(line)?.role == .passing)
     }

@@ -33,8 +33,8 @@ struct SweepTests {
         }
     }
 
-    /// Two programs with a shim's command line, as a crash of containerd leaves them.
-    @Test func anOrphanedShimIsEnded() async throws {
+    /// Two processes with a shim's command line, like those that a containerd crash leaves behind.
+    @Test func orphanedShimIsStopped() async throws {
         try await Workshop.with { shop in
             let arguments = ["-namespace", shop.containerd.namespace, "-address", shop.containerd.address, "-id"]
             let bundle = "\(shop.folder)/bundle"
@@ -67,7 +67,7 @@ struct SweepTests {
         }
     }
 
-    @Test func objectsOfOthersStayAndAreNamedOnce() async throws {
+    @Test func otherClientsObjectsAreKeptAndLoggedOnce() async throws {
         try await Workshop.with { shop in
             try await shop.containerd.ctr("run", "-d", shop.image, "theirs", "sleep", "1000")
             try await shop.containerd.ctr("run", "-d", shop.image, "bare", "sleep", "1000")
@@ -82,7 +82,7 @@ struct SweepTests {
             await runtime.close()
             let tasks = try await shop.containerd.ctr("tasks", "ls", "-q").split(separator: "\n")
             #expect(Set(tasks) == ["theirs", "bare"])
-            let lists = lines.all.filter { $0.hasPrefix("leaving ") }
+            let lists = lines.all.filter { $0.hasPrefix("ignoring ") }
             #expect(lists.count == 2)
             #expect(lists.contains { $0.contains("theirs") } && lists.contains { $0.contains("task bare") }, "\(lists)")
         }

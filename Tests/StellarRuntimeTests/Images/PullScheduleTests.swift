@@ -21,7 +21,7 @@ struct PullScheduleTests {
     }
 
     @Test(arguments: 0..<64 as Range<UInt64>)
-    func everyOrderOfEventsEnds(_ seed: UInt64) {
+    func scheduleCompletesForEveryEventOrder(_ seed: UInt64) {
         var generator = SplitMix64(seed: seed)
         let layers = Int.random(in: 0...12, using: &generator)
         var schedule = PullSchedule(layers: layers)

@@ -18,7 +18,7 @@ struct PullTests {
         /// For images and files.
         let directory: String
 
-        /// Expects nothing of ended pulls: no lease, no partial content, no unfinished snapshot.
+        /// Checks that finished pulls left no lease, partial content or unfinished snapshot.
         func expectNothingLeft(sourceLocation: SourceLocation = #_sourceLocation) async throws {
             let leases = try await containerd.ctr("leases", "ls", "-q")
             #expect(leases.isEmpty, "leases: \(leases)", sourceLocation: sourceLocation)
@@ -420,11 +420,12 @@ struct PullTests {
                 registry.dockerConfig(password: "wrong").utf8,
                 to: "\(setting.directory)/config.json"
             )
-            await refused(.unauthenticated, "does not accept the credentials of \(setting.directory)/config.json")
+            await refused(.unauthenticated, "rejected the credentials from \(setting.directory)/config.json")
             try TemporaryDirectory.write("{\"credsStore\":\"absent\"}".utf8, to: "\(setting.directory)/config.json")
             await refused(
                 .unauthenticated,
-                "'docker-credential-absent', which \(setting.directory)/config.json names, is not in the PATH"
+                "'docker-credential-absent' (configured in \(setting.directory)/config.json) "
+                    + "is not in the daemon's PATH"
             )
             try TemporaryDirectory.write("{".utf8, to: "\(setting.directory)/config.json")
             await refused(.invalidArgument, "\(setting.directory)/config.json: ")
@@ -434,7 +435,7 @@ struct PullTests {
         }
     }
 
-    @Test func failedPullsNameTheReason() async throws {
+    @Test func failedPullsReportTheReason() async throws {
         try await with { setting in
             let (runtime, registry) = (setting.runtime, setting.registry)
             var builder = ImageBuilder(layers: [[.init("file", .random(100_000))]])
@@ -487,7 +488,7 @@ struct PullTests {
         }
     }
 
-    @Test func aPullSaysThatItWaitsForASilentRegistry() async throws {
+    @Test func pullReportsWaitingForUnresponsiveRegistry() async throws {
         try await FakeRegistry.with { _ in
             FakeRegistry.Response(200, hangAfter: 0)
         } _: { silent in
@@ -507,7 +508,7 @@ struct PullTests {
     }
 
     /// containerd itself takes zstd only under the OCI's type.
-    @Test func zstdLayersWorkUnderDockersType() async throws {
+    @Test func zstdLayersWorkWithDockerMediaType() async throws {
         try await with { setting in
             var builder = ImageBuilder(layers: [[.init("file", .text("x"))]])
             (builder.command, builder.format, builder.compression) = (["/x"], .docker, .zstd)
@@ -517,7 +518,7 @@ struct PullTests {
         }
     }
 
-    /// A tag is pushed again: both images have a name, and both go with it.
+    /// After a tag is pushed again, both images keep a name, and deleting the tag removes both.
     @Test func anImageWithADigestStaysWhenItsTagMoves() async throws {
         try await with { setting in
             let (runtime, registry) = (setting.runtime, setting.registry)
@@ -535,12 +536,12 @@ struct PullTests {
             let local = try await runtime.localDigest(name)
             #expect(second != first && local == first)
             #expect(try await runtime.hasImage("\(name)@\(second)") == nil)
-            // A person pulls it by its tag: the app's name for it needs no pull.
+            // After a user pulls the image by tag, an app can use it by digest without another pull.
             try await runtime.pull(name)
             #expect(try await runtime.hasImage("\(name)@\(second)")?.digest == second)
             #expect(try await runtime.hasImage("\(name)@\(first)")?.digest == first)
             #expect(try await runtime.localDigest(name) == second)
-            // No app file makes it the image of another repository, which other apps would get by its tag.
+            // An app file must not be able to adopt it into another repository, where other apps would get it by tag.
             let other = name.replacing("/app", with: "/other")
             #expect(try await runtime.hasImage("\(other)@\(second)") == nil)
             await #expect(throws: RPCError.self) { try await runtime.pull("\(other)@\(second)") }
@@ -551,7 +552,7 @@ struct PullTests {
         }
     }
 
-    @Test func imagesOfCtrAreUsedAndUnpackedForAnotherSnapshotter() async throws {
+    @Test func ctrImagesAreReusedAndUnpackedForOtherSnapshotters() async throws {
         try await with { setting in
             var builder = try await ImageBuilder.busybox()
             builder.labels = ["from": "archive"]

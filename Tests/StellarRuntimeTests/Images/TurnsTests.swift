@@ -3,7 +3,7 @@ import Testing
 
 @testable import StellarRuntime
 
-/// The order in which the layers of one pull take turns.
+/// Tests the prioritization of layers within a pull.
 @Suite(.timeLimit(.minutes(10)))
 struct TurnsTests {
     @Test func aLayerWaitsForLowerLayersWithBytes() async throws {
@@ -47,7 +47,7 @@ struct TurnsTests {
 
     /// Random layers with random bytes: each follows the rule, and all end.
     @Test(arguments: 0..<20 as Range<UInt64>)
-    func everyLayerEnds(_ seed: UInt64) async throws {
+    func everyLayerCompletes(_ seed: UInt64) async throws {
         var generator = SplitMix64(seed: seed)
         let order = LayerOrder()
         let busy = Recorded<Set<Int>>([])

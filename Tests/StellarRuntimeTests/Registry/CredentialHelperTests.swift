@@ -46,8 +46,8 @@ struct CredentialHelperTests {
     }
 
     @Test(arguments: [
-        ("echo '  the  key\nis lost'; exit 3", "failed with status 3 and said \"the key is lost\""),
-        ("kill -9 $$", "was killed by signal 9 and said nothing"),
+        ("echo '  the  key\nis lost'; exit 3", "failed with status 3 and printed \"the key is lost\""),
+        ("kill -9 $$", "was killed by signal 9 and printed nothing"),
         ("echo garbage", "printed 8 bytes that are not JSON"), ("true", "printed 0 bytes that are not JSON"),
         ("echo '[1]'", "printed 4 bytes that are not JSON"),
         ("yes", "printed more than \(CredentialHelper.outputLimit) bytes"),
@@ -56,7 +56,9 @@ struct CredentialHelperTests {
     func failuresNameHelperFileAndReason(_ script: String, _ reason: String) async throws {
         let failure = await #expect(throws: CredentialHelper.Failure.self) { try await ask(script) }
         #expect(
-            failure?.message.hasPrefix("the credential helper 'docker-credential-test', which c.json names, \(reason)")
+            failure?.message.hasPrefix(
+                "the credential helper 'docker-credential-test' (configured in c.json) \(reason)"
+            )
                 == true,
             "\(String(describing: failure))"
         )

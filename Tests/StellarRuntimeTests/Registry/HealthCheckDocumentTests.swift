@@ -10,7 +10,7 @@ import Testing
         return try ImageConfiguration(parsing: Data(document.utf8), name: "x").healthCheck
     }
 
-    @Test func imagesSayHowToCheckThem() throws {
+    @Test func parsesImageHealthCheck() throws {
         let long = try check(
             #"{"Test": ["CMD", "a", "b"], "Interval": 5000000000, "Timeout": 1000000000, "StartPeriod": 7000000000, "Retries": 4}"#
         )
@@ -24,7 +24,7 @@ import Testing
         #expect(long == expected)
         let short = try check(#"{"Test": ["CMD-SHELL", "a || exit 1"]}"#)
         #expect(short == HealthCheck(probe: .exec(command: ["/bin/sh", "-c", "a || exit 1"]), timeout: .seconds(30)))
-        // An image is a stranger's.
+        // Images are untrusted.
         let odd = try check(
             #"{"Test": ["CMD", "a"], "Interval": 1, "Timeout": -5, "StartPeriod": 9223372036854775807, "Retries": -1}"#
         )
@@ -37,7 +37,7 @@ import Testing
     @Test(arguments: [
         "null", "{}", #"{"Test": []}"#, #"{"Test": ["NONE"]}"#, #"{"Test": ["CMD"]}"#, #"{"Test": ["x", "y"]}"#,
     ])
-    func orNothing(_ text: String) throws {
+    func missingOrInvalidHealthCheckIsNil(_ text: String) throws {
         #expect(try check(text) == nil)
     }
 }

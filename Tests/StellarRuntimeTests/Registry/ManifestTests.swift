@@ -61,7 +61,7 @@ struct ManifestTests {
             (manifest(size: -1), .corrupt, "size of -1"),
             (
                 manifest().replacing(Self.digest, with: "sha256:AB"), .corrupt,
-                "config.digest: 'sha256:AB' is not a digest"
+                "config.digest: invalid digest 'sha256:AB'"
             ),
             ("{\(config),\"layers\":[\(deepLayers)]}", .tooLarge, "501 layers"),
             ("{\(config),\"layers\":[],\"manifests\":[]}", .corrupt, "both a manifest and an index"),

@@ -54,7 +54,7 @@ struct RegistryConfigurationTests {
         #expect(file.warnings.map { $0.prefix { $0 != "'" && $0 != "[" } } == ["h.toml:2: ", "h.toml:5: the table "])
     }
 
-    /// All that TOML has may be in a later file.
+    /// A file for a newer containerd may use any TOML value.
     @Test func everyKindOfValueIsRead() throws {
         let text = #"""
             new.key = 1.5
@@ -80,27 +80,27 @@ struct RegistryConfigurationTests {
     }
 
     @Test(arguments: [
-        ("server = 5", "h.toml:1: 'server' is a number, not a string"),
-        ("\nserver = \"ftp://x\"", "h.toml:2: 'ftp://x' is not a registry address"),
-        ("server = \"x\"\ndial_timeout = \"soon\"", "h.toml:2: 'dial_timeout' is not a duration"),
-        ("[host.\"a\"]\nskip_verify = \"true\"", "h.toml:2: 'skip_verify' is a string, not true or false"),
-        ("[host.\"a\"]\nca = [1]", "h.toml:2: 'ca' holds a number"),
-        ("[host.\"a\"]\nclient = [[\"a\",\"b\",\"c\"]]", "h.toml:2: 'client' holds an array"),
-        ("[host.\"a\"]\n[host.\"a\"]", "h.toml:2: the table [host.a] is defined already, in line 1"),
+        ("server = 5", "h.toml:1: 'server' must be a string, not a number"),
+        ("\nserver = \"ftp://x\"", "h.toml:2: invalid registry address 'ftp://x'"),
+        ("server = \"x\"\ndial_timeout = \"soon\"", "h.toml:2: 'dial_timeout' must be a duration"),
+        ("[host.\"a\"]\nskip_verify = \"true\"", "h.toml:2: 'skip_verify' must be true or false, not a string"),
+        ("[host.\"a\"]\nca = [1]", "h.toml:2: 'ca' must contain only strings, not a number"),
+        ("[host.\"a\"]\nclient = [[\"a\",\"b\",\"c\"]]", "h.toml:2: an array in 'client' must be"),
+        ("[host.\"a\"]\n[host.\"a\"]", "h.toml:2: the table [host.a] is already defined on line 1"),
         ("[host.\"a\".header]\nx = \"y\"", "h.toml:1: the table [host.\"a\"] must come before"),
         ("server = \"a", "h.toml:1: the closing \" is missing"),
-        ("server = a", "h.toml:1: 'a' is not a value; text needs quotes"),
+        ("server = a", "h.toml:1: invalid value 'a': strings must be quoted"),
         ("server \"a\"", "h.toml:1: '=' is missing after 'server'"),
         ("server = \"a\" \"b\"", "h.toml:1: '\"' is unexpected here"),
         ("server = \"a\"\nserver = \"b\"", "h.toml:2: 'server' is set twice"),
         ("[[host]", "h.toml:1: ']' is missing after"), ("x = {a = 1", "h.toml:1: ',' or '}' is missing"),
         ("x = \"\"\"a", "h.toml:1: the closing \"\"\" is missing"),
         ("ca = [\"a\"", "h.toml:1: ',' or ']' is missing"),
-        ("ca = [[[[[[[[[[1]]]]]]]]]]", "h.toml:1: values are nested too deep"),
-        ("server = \"\\q\"", "h.toml:1: '\\q' is not an escape sequence"),
-        ("[host.\"a\"]\n[host.\"a\".header]\nx = \"a\\nb\"", "h.toml:3: 'x' is not an HTTP header"),
+        ("ca = [[[[[[[[[[1]]]]]]]]]]", "h.toml:1: values are nested too deeply"),
+        ("server = \"\\q\"", "h.toml:1: '\\q' is not a valid escape sequence"),
+        ("[host.\"a\"]\n[host.\"a\".header]\nx = \"a\\nb\"", "h.toml:3: invalid HTTP header 'x'"),
     ])
-    func invalidHostsFileIsNamedWithTheLine(_ text: String, _ message: String) {
+    func invalidHostsFileErrorIncludesLine(_ text: String, _ message: String) {
         do {
             let file = try HostsFile(parsing: text, file: "h.toml")
             Issue.record("accepted: \(file)")
@@ -191,7 +191,7 @@ struct RegistryConfigurationTests {
         #expect(AuthChallenge.parse("==,\"").isEmpty)
     }
 
-    @Test func waitsGrowAndAreBounded() {
+    @Test func retryBackoffGrowsUpToCap() {
         let retry = RetryPolicy()
         var generator = SplitMix64(seed: 1)
         for attempt in 1...40 {

@@ -23,7 +23,7 @@ struct RegistrySessionTests {
         hosts: String? = nil,
         environment: [String: String] = [:],
         stall: Duration = .seconds(120),
-        silent: SilentServers = SilentServers()
+        silent: UnresponsiveMirrors = UnresponsiveMirrors()
     ) throws -> RegistrySession {
         var timeouts = HTTPTimeouts()
         timeouts.stall = stall
@@ -92,7 +92,7 @@ struct RegistrySessionTests {
         }
     }
 
-    @Test func retriesWithoutProgressEnd() async throws {
+    @Test func retriesStopWithoutProgress() async throws {
         try await FakeRegistry.with({ _ in .init(200, body: Self.blob, cutAfter: 0) }) { fake in
             let error = await #expect(throws: ImageError.self) { try await fetch(fake.host) }
             #expect(error?.kind == .unavailable)
@@ -383,7 +383,7 @@ struct RegistrySessionTests {
 
     /// A server that accepts connections and says nothing, or that does not listen.
     @Test(arguments: [true, false])
-    func aDeadMirrorIsWaitedForOnce(accepts: Bool) async throws {
+    func deadMirrorTimesOutOnlyOnce(accepts: Bool) async throws {
         try await TemporaryDirectory.with { directory in
             try await FakeRegistry.with({ _ in .init(200, hangAfter: 0) }) { mirror in
                 try await FakeRegistry.with({ _ in .init(200, body: Self.blob) }) { origin in
@@ -394,7 +394,7 @@ struct RegistrySessionTests {
                         "server = \"http://\(origin.host)\"\n[host.\"http://\(address)\"]".utf8,
                         to: "\(folder)/hosts.toml"
                     )
-                    let silent = SilentServers()
+                    let silent = UnresponsiveMirrors()
                     // A session for the digest, one for the pull.
                     for _ in 1...2 {
                         let session = try session(
@@ -413,7 +413,7 @@ struct RegistrySessionTests {
 
     /// A mirror that is down says nothing about the image; the registry does.
     @Test(arguments: [true, false])
-    func aDeadMirrorHidesNoAnswerOfTheRegistry(isMirrorDead: Bool) async throws {
+    func deadMirrorDoesNotHideRegistryError(isMirrorDead: Bool) async throws {
         try await TemporaryDirectory.with { directory in
             try await FakeRegistry.with({ _ in .init(404) }) { live in
                 let folder = "\(directory)/registry.example"
@@ -431,7 +431,7 @@ struct RegistrySessionTests {
         }
     }
 
-    @Test func aMirrorThatWasSilentIsAskedAgainIfNoOtherServerResponds() async throws {
+    @Test func unresponsiveMirrorIsRetriedAsLastResort() async throws {
         try await TemporaryDirectory.with { directory in
             let hangs = Mutex(true)
             try await FakeRegistry.with({ _ in
@@ -454,9 +454,9 @@ struct RegistrySessionTests {
 
     private static let manifest = Array(#"{"schemaVersion":2,"config":{},"layers":[]}"#.utf8)
 
-    /// Registries that refuse HEAD, or omit what it should say.
+    /// Some registries reject HEAD or omit the required headers.
     @Test(arguments: [405, 403, 200])
-    func aManifestIsReadWhereHeadSaysNothing(status: Int) async throws {
+    func resolveFallsBackFromHEADToGET(status: Int) async throws {
         try await FakeRegistry.with({ request in
             .init(request.method == "HEAD" ? status : 200, body: Self.manifest)
         }) { fake in
@@ -467,7 +467,7 @@ struct RegistrySessionTests {
         }
     }
 
-    /// A registry that is only a name for another one, which demands a token of its own.
+    /// The registry redirects to another one, which requires its own token.
     @Test func aRegistryBehindARedirectGetsItsOwnToken() async throws {
         let host = Recorded("")
         try await FakeRegistry.with({ request in
@@ -496,7 +496,7 @@ struct RegistrySessionTests {
         }
     }
 
-    @Test func aWebPageIsNamed() async throws {
+    @Test func webPageResponseIsReported() async throws {
         try await FakeRegistry.with({ _ in
             .init(200, headers: [("Content-Type", "text/html; charset=utf-8")], body: Array("<html>Login</html>".utf8))
         }) { fake in
@@ -505,7 +505,7 @@ struct RegistrySessionTests {
         }
     }
 
-    @Test func aReaderThatStopsEndsTheTransfer() async throws {
+    @Test func transferEndsWhenReaderStops() async throws {
         struct Enough: Error {}
         try await FakeRegistry.with({ _ in .init(200, body: Self.blob, hangAfter: 100_000) }) { fake in
             await #expect(throws: Enough.self) {

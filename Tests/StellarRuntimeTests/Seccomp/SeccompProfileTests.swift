@@ -42,7 +42,7 @@ struct SeccompProfileTests {
         #expect(!isAllowed(38 | 1 << 32) && isAllowed(2 | 1 << 32))
     }
 
-    @Test func unnamedCallsFailWithEPERM() {
+    @Test func unlistedCallsFailWithEPERM() {
         let profile = SeccompProfile.standard(capabilities: [])
         #expect(profile.defaultAction == .fail)
         #expect(profile.defaultErrnoRet == 1)
@@ -57,7 +57,7 @@ struct SeccompProfileTests {
         #expect(!names.contains("init_module"))
     }
 
-    @Test func cloneMayNotMakeNamespaces() throws {
+    @Test func cloneCannotCreateNamespaces() throws {
         let profile = SeccompProfile.standard(capabilities: [])
         let clone = try #require(profile.syscalls.first { $0.names == ["clone"] })
         #expect(clone.args == [.init(index: 0, value: 0x7E02_0000, valueTwo: 0, op: .maskedEqual)])

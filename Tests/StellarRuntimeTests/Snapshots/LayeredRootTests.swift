@@ -8,7 +8,7 @@ import Testing
 @testable import StellarRuntime
 
 struct LayeredRootTests {
-    /// An upper and a lower layer, and a folder outside of both.
+    /// An upper and a lower layer, and a directory outside both.
     private func with(_ body: (LayeredRoot, String) async throws -> Void) async throws {
         try await TemporaryDirectory.with { folder in
             for path in ["upper/etc", "lower/etc", "lower/usr/share", "outside"] {

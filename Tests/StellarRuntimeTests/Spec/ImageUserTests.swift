@@ -30,18 +30,18 @@ struct ImageUserTests {
         #expect(try ImageUser.resolve(.init(uid: 5, gid: 6)) == ImageUser(uid: 5, gid: 6, additionalGids: [6]))
     }
 
-    @Test func aNameBringsItsGroups() throws {
+    @Test func namedUserGetsSupplementaryGroups() throws {
         #expect(try resolve("redis") == ImageUser(uid: 999, gid: 1000, additionalGids: [1000, 29, 44]))
         #expect(try resolve("999") == resolve("redis"))
     }
 
-    @Test func aNamedGroupIsTheOnlyOne() throws {
+    @Test func explicitGroupReplacesSupplementaryGroups() throws {
         #expect(try resolve("redis:video") == ImageUser(uid: 999, gid: 44, additionalGids: [44]))
         #expect(try resolve("redis:0") == ImageUser(uid: 999, gid: 0))
         #expect(try resolve("7:8") == ImageUser(uid: 7, gid: 8))
     }
 
-    @Test func aNumberWithoutALineIsUsedAsGiven() throws {
+    @Test func uidWithoutPasswdEntryIsUsedAsGiven() throws {
         #expect(try resolve("4242") == ImageUser(uid: 4242, gid: 0))
         #expect(try ImageUser.resolve(.init(user: "4242")) == ImageUser(uid: 4242, gid: 0))
     }
@@ -51,7 +51,7 @@ struct ImageUserTests {
     }
 
     @Test(arguments: ["nobody", "broken", "redis:nogroup", ":0", "", "-1", "4294967296"])
-    func missingUsersAndGroupsAreNamed(_ user: String) throws {
+    func missingUsersAndGroupsAreReported(_ user: String) throws {
         do {
             _ = try resolve(user)
             Issue.record("no error for \(user)")
@@ -62,7 +62,7 @@ struct ImageUserTests {
 }
 
 struct BindSourcesTests {
-    @Test func missingFoldersAreCreatedAndOthersStay() throws {
+    @Test func missingDirectoriesAreCreatedAndExistingOnesKept() throws {
         let folder = try TemporaryDirectory.make()
         defer { TemporaryDirectory.remove(folder) }
         let path = folder + "/a/b"
@@ -79,7 +79,7 @@ struct BindSourcesTests {
         #expect(mode(of: folder) == before)
     }
 
-    @Test func folderThatCannotBeCreatedIsNamed() throws {
+    @Test func directoryCreationFailureIsReported() throws {
         do {
             try BindSources.prepare(
                 [.init(source: "/proc/stellar/none", destination: "/data", createsSource: true)],
@@ -92,7 +92,7 @@ struct BindSourcesTests {
     }
 
     /// It may be a typo or an unmounted share, or the data may be on another node.
-    @Test(arguments: [(Bool?.none, "\"create\": true"), (true, "\"create\": true"), (false, "create the file")])
+    @Test(arguments: [(Bool?.none, "\"create\": true"), (true, "\"create\": true"), (false, "create the source file")])
     func aMissingSourceIsAnError(isFolder: Bool?, fix: String) throws {
         let folder = try TemporaryDirectory.make()
         defer { TemporaryDirectory.remove(folder) }

@@ -96,7 +96,7 @@ struct OCISpecificationTests {
         )
     }
 
-    @Test func anImageWithoutAProgramIsAnErrorThatNamesTheFix() throws {
+    @Test func imageWithoutCommandErrorSuggestsFix() throws {
         let image = try image("{}")
         #expect(throws: SpecError.self) { try make { $0.image = image } }
         do {
@@ -178,7 +178,7 @@ struct OCISpecificationTests {
         #expect(!all.process.capabilities.bounding.contains("CAP_SYS_RESOURCE"))
     }
 
-    @Test func privilegedContainersHaveTheNodesRights() throws {
+    @Test func privilegedContainersGetHostPrivileges() throws {
         let device = OCISpecification.Device(
             path: "/dev/kvm",
             type: "c",
@@ -262,7 +262,7 @@ struct OCISpecificationTests {
         #expect(specification.process.oomScoreAdj == 500)
     }
 
-    @Test func limitsBeyondTheDaemonsOwnAreNamed() throws {
+    @Test func limitsAboveDaemonLimitsAreRejected() throws {
         var host = Self.host
         host.capabilities.remove("CAP_SYS_RESOURCE")
         (host.openFiles, host.outOfMemoryScore) = (4096, 0)
@@ -279,7 +279,7 @@ struct OCISpecificationTests {
         }
     }
 
-    @Test func mountsOfTheServiceReplaceDefaultsAndPrecedeTheKernels() throws {
+    @Test func serviceMountsReplaceDefaultsAndPrecedeKernelMounts() throws {
         let mounts = try make {
             $0.service.mounts = [
                 .init(type: "bind", source: "/srv", destination: "/data", options: ["ro"]),
@@ -298,7 +298,7 @@ struct OCISpecificationTests {
         #expect(mounts.first { $0.destination == "/dev/shm" }?.source == "tmpfs")
     }
 
-    @Test func aReadOnlyBindMountIsReadOnlyWithAllBelowIt() throws {
+    @Test func readOnlyBindMountIsRecursive() throws {
         func options(_ options: [String], recursive: Bool) throws -> [String]? {
             try make {
                 $0.host.setsMountsRecursively = recursive
@@ -345,7 +345,7 @@ struct OCISpecificationTests {
     }
 
     /// With Debian's unit containerd has -998: the kernel would kill everything else before a container that leaks.
-    @Test func containersAreNotProtectedFromRunningOutOfMemory() throws {
+    @Test func containersAreNotProtectedFromOOMKiller() throws {
         #expect(try make { $0.host.outOfMemoryScore = -998 }.process.oomScoreAdj == 0)
         #expect(try make { $0.host.outOfMemoryScore = 100 }.process.oomScoreAdj == 100)
     }

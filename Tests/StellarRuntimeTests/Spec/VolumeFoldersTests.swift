@@ -11,7 +11,7 @@ import Testing
 struct VolumeFoldersTests {
     private let replica = ContainerID(app: "shop", service: "db", replica: 0)
 
-    /// An image of two layers, and the folder of volumes.
+    /// A two-layer image and the volumes directory.
     private func with(_ body: (LayeredRoot, VolumeFolders, String) async throws -> Void) async throws {
         try await TemporaryDirectory.with { folder in
             for path in ["upper/data", "lower/data/sub", "lower/data/hidden", "volumes"] {
@@ -66,7 +66,7 @@ struct VolumeFoldersTests {
         return status
     }
 
-    @Test func aNewVolumeHasWhatTheImageHasThere() async throws {
+    @Test func newVolumeIsPopulatedFromImage() async throws {
         try await with { root, folders, folder in
             try TemporaryDirectory.write("old".utf8, to: "\(folder)/lower/data/file")
             try TemporaryDirectory.write("new".utf8, to: "\(folder)/upper/data/file")
@@ -89,14 +89,14 @@ struct VolumeFoldersTests {
             let (file, own) = (try status("\(mount.source)/file"), try status(mount.source))
             #expect(file.st_uid == 5 && file.st_gid == 6 && file.st_mode & 0o7777 == 0o4711)
             #expect(own.st_uid == 8 && own.st_gid == 9 && own.st_mode & 0o7777 == 0o2750)
-            // Only once: what its replica has written stays.
+            // The volume is populated only once, so the replica's writes are kept.
             try TemporaryDirectory.write("mine".utf8, to: "\(mount.source)/file")
             _ = try mounts(folders, root, [volume])
             #expect(FileManager.default.contents(atPath: "\(mount.source)/file") == Data("mine".utf8))
         }
     }
 
-    @Test func withoutAFolderInTheImageItBelongsToTheUser() async throws {
+    @Test func volumeBelongsToUserIfImageLacksDirectory() async throws {
         try await with { root, folders, folder in
             let mounts = try mounts(
                 folders,
@@ -109,8 +109,8 @@ struct VolumeFoldersTests {
         }
     }
 
-    /// A program could have put a link there, to get a folder of the node.
-    @Test func noLinkLeadsOutOfAVolume() async throws {
+    /// A container could plant a symlink there to reach a host directory.
+    @Test func symlinksCannotEscapeVolume() async throws {
         try await with { root, folders, folder in
             let volume = Volume(name: "x", destination: "/x", subpath: "a/b")
             _ = try mounts(folders, root, [volume])
@@ -120,9 +120,9 @@ struct VolumeFoldersTests {
         }
     }
 
-    /// For Swift's strings, each of these and the slash beside it are one character.
+    /// Swift treats each of these and the adjacent slash as a single `Character`.
     @Test(arguments: [("\u{600}", "host"), ("link", "\u{301}host")])
-    func noCharacterHidesASlash(link: String, target: String) async throws {
+    func combiningCharactersCannotHideASlash(link: String, target: String) async throws {
         try await with { root, folders, folder in
             try #require(mkdir("\(folder)/\(target)", 0o755) == 0)
             try TemporaryDirectory.write("key".utf8, to: "\(folder)/\(target)/secret")
@@ -152,7 +152,7 @@ struct VolumeFoldersTests {
         }
     }
 
-    @Test func anArchiveHasEverythingOfAFolder() async throws {
+    @Test func archivePreservesDirectoryContents() async throws {
         try await with { _, folders, folder in
             let source = "\(folder)/lower/data"
             try TemporaryDirectory.write(String(repeating: "x", count: 3_000_000).utf8, to: "\(source)/big")
@@ -169,7 +169,7 @@ struct VolumeFoldersTests {
             #expect(file.st_uid == 5 && file.st_mode & 0o7777 == 0o4711 && file.st_ino == same.st_ino)
             #expect(FileManager.default.contentsEqual(atPath: "\(new)/big", andPath: "\(source)/big"))
             #expect(try status("\(new)/pipe").st_mode & S_IFMT == S_IFIFO)
-            // Cut off, or nonsense: tar says so, and nobody waits for ever.
+            // A truncated or invalid archive makes tar fail instead of hanging.
             for broken in [Array(parts.dropLast(parts.count / 2)), [ByteBuffer(repeating: 7, count: 5_000_000)]] {
                 var rest = broken[...]
                 await #expect(throws: VolumeArchive.Failure.self) {
@@ -196,8 +196,8 @@ struct VolumeFoldersTests {
         }
     }
 
-    /// tar leaves out what is gone, and ends as if nothing were wrong.
-    @Test func anArchiveOfARemovedVolumeIsNotWhole() async throws {
+    /// tar skips files that have vanished and still reports success.
+    @Test func archivingARemovedVolumeFails() async throws {
         try await with { root, folders, _ in
             let mount = try #require(try mounts(folders, root, [Volume(name: "x", destination: "/x")]).first)
             for number in 0..<50 {
@@ -252,7 +252,7 @@ struct VolumeFoldersTests {
         #expect(marker.isPresent == isPresent)
     }
 
-    /// A program can make folders that no path reaches.
+    /// A container can nest directories beyond the maximum path length.
     @Test func aVolumeOfAnyDepthCanBeRemoved() async throws {
         try await with { root, folders, folder in
             _ = try mounts(folders, root, [Volume(name: "x", destination: "/x")])

@@ -21,7 +21,7 @@ struct TestContainerdTests {
 }
 
 struct BackgroundProcessTests {
-    @Test func endsWithItsOwner() async throws {
+    @Test func exitsWithItsOwner() async throws {
         try await TemporaryDirectory.with { folder in
             var process: BackgroundProcess? = try BackgroundProcess("sleep", ["600"], log: "\(folder)/log")
             let pid = try #require(process?.pid)
@@ -31,7 +31,7 @@ struct BackgroundProcessTests {
         }
     }
 
-    @Test func reportsHowTheProgramEnded() async throws {
+    @Test func reportsProcessExitStatus() async throws {
         try await TemporaryDirectory.with { folder in
             let process = try BackgroundProcess("sh", ["-c", "echo said; exit 7"], log: "\(folder)/log")
             let status = try await eventually("exit") { process.status }

@@ -4,7 +4,7 @@ import StellarRuntime
 import StellarTestKit
 import Testing
 
-/// Commands beside the process of a container, on a real containerd and runc.
+/// Tests exec in a running container, on a real containerd and runc.
 @Suite(.requires(.root, .containerd, .busybox), .serialized, .timeLimit(.minutes(10)))
 struct CommandTests {
     private func run(
@@ -26,7 +26,7 @@ struct CommandTests {
         .output.split(separator: "\n").first.flatMap { Int($0) } ?? -1
     }
 
-    @Test func aCommandHasTheContainersSurroundings() async throws {
+    @Test func commandInheritsContainerEnvironment() async throws {
         try await Workshop.with { shop in
             let specification = shop.specification("a.b.0", "sleep 1000") {
                 $0.process.user = "app"
@@ -44,11 +44,11 @@ struct CommandTests {
             let missing = try await shop.runtime.run(["/no/such"], in: "a.b.0", as: "check", timeout: .seconds(60))
             #expect(missing.status == 127 && missing.output.contains("/no/such"), "\(missing)")
 
-            // Only the end of what it prints is kept.
+            // Only the end of the output is kept.
             let loud = try await run("yes 0123456789 | head -c 10000000; echo; echo the end", in: shop)
             #expect(loud.status == 0 && loud.output.utf8.count <= 4096 && loud.output.hasSuffix("\nthe end\n"))
 
-            // What hangs is killed, with all that it started.
+            // A command that hangs is killed along with its children.
             let hung = try await run("echo so far; sleep 4321 & sleep 4321", in: shop, timeout: .milliseconds(500))
             #expect(hung == CommandResult(status: nil, output: "so far\n"))
             let late = try await run("trap '' TERM; sleep 2; exit 0", in: shop, timeout: .milliseconds(300))
@@ -62,8 +62,8 @@ struct CommandTests {
         }
     }
 
-    /// One that a crash of the daemon left is ended by the next of its name.
-    @Test func aForgottenCommandIsReplaced() async throws {
+    /// A command left over from a daemon crash is killed when its exec ID is reused.
+    @Test func leftoverCommandIsReplaced() async throws {
         try await Workshop.with { shop in
             try await shop.runtime.create(shop.specification("a.b.0", "sleep 1000"))
             try await shop.runtime.start("a.b.0", log: shop.log("a.b.0"))

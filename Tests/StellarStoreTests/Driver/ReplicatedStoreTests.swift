@@ -36,7 +36,7 @@ struct ReplicatedStoreTests {
 
     // MARK: Damage
 
-    /// Changes a value on the disk, as a failing disk or a person with `sqlite3` does.
+    /// Corrupts a value on disk, as a failing disk or a manual edit with `sqlite3` would.
     private func damage(_ key: String, _ database: Database) async throws {
         try await database.write { try $0.execute("UPDATE entries SET value = x'FF' WHERE key = ?1", .text(key)) }
     }
@@ -66,7 +66,7 @@ struct ReplicatedStoreTests {
             try await before.take(written)
             try await damage("k", databases[1])
             let b = try await ReplicatedStore.alone(databases[1], node: "b")
-            // It counts while nothing else is known.
+            // The damaged value is served until a good copy arrives.
             #expect(b.value("x", "k")?.value == [0xFF])
             try await b.take(written)
             #expect(b.everything == written && a.everything == written)
@@ -76,7 +76,7 @@ struct ReplicatedStoreTests {
         }
     }
 
-    @Test func dataAlongsideIsInTheSameTransaction() async throws {
+    @Test func localWritesShareTheStoreTransaction() async throws {
         struct Stop: Error {}
         try await with { database, store in
             try await store.write([StoreChange("b", "k", [1])]) { try Buckets($0).set("ip", in: "local", to: [7]) }
@@ -102,7 +102,7 @@ struct ReplicatedStoreTests {
         }
     }
 
-    @Test func concurrentWritersSucceedAndAFailedOneHarmsNoOther() async throws {
+    @Test func failedWriterDoesNotAffectConcurrentWriters() async throws {
         struct Stop: Error {}
         try await with { database, store in
             let failed = await withTaskGroup(of: Bool.self) { group in

@@ -70,7 +70,7 @@ struct StoreEncryptionTests {
         }
     }
 
-    @Test func aRotationChangesNoEntryAndLeavesNothingForTheOldKey() async throws {
+    @Test func keyRotationReencryptsAllAndPreservesEntries() async throws {
         try await withStore { directory, store in
             let before = try await storedValues(store.database)
             #expect(before.count == 3 && before.allSatisfy { files(in: directory, contain: $0) })

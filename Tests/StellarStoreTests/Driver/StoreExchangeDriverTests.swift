@@ -4,7 +4,7 @@ import Testing
 
 @testable import StellarStore
 
-/// Stores that communicate: they converge despite any lost messages.
+/// Tests that connected stores converge despite lost messages.
 @Suite(.timeLimit(.minutes(10)))
 struct StoreExchangeDriverTests {
     /// Waits until all stores hold the same writes.
@@ -138,7 +138,7 @@ struct StoreExchangeDriverTests {
                     let host = "\(number / ReplicatedStore.maximumIncomingExchangesOfHost)"
                     group.addTask { try? await store.answer(on: theirs, from: host) }
                     guard number == ReplicatedStore.maximumIncomingExchangesOfHost else { continue }
-                    // One host takes no more places, and others are served.
+                    // One host cannot exceed its limit, and other hosts are still served.
                     try await eventually("it is in") { store.incomingExchanges == number + 1 ? true : nil }
                     await #expect(throws: StorePeerError.self) {
                         try await store.answer(on: StoreChannel.pair().1, from: "0")
@@ -170,7 +170,7 @@ struct StoreExchangeDriverTests {
         }
     }
 
-    @Test func theWaitNamesNodesThatAreBehindAndIgnoresDeadOnes() async throws {
+    @Test func convergenceReportsLaggingNodesAndSkipsDeadOnes() async throws {
         try await FakeStoreNetwork.with(["a", "b", "c"]) { network, stores in
             network.isGossipLost = true
             network.declareDead("c")

@@ -6,7 +6,7 @@ import Testing
 
 @testable import StellarStore
 
-/// Commits from the opening of a store to its end: no write is lost, and no writer waits for ever.
+/// Tests commits over a store's whole lifetime: no write is lost, and no writer waits forever.
 @Suite(.timeLimit(.minutes(10)))
 struct StoreRunTests {
     private func with(_ body: (Database, ReplicatedStore) async throws -> Void) async throws {
@@ -87,7 +87,7 @@ struct StoreRunTests {
         }
     }
 
-    @Test func everyWriterGetsAnOutcomeWheneverRunIsCancelled() async throws {
+    @Test func cancellingRunNeverLeavesWriterWaiting() async throws {
         for round in 0..<20 {
             try await with { database, store in
                 let outcomes = await withTaskGroup(of: Outcome.self) { group in

@@ -6,7 +6,7 @@ import Testing
 /// ``SnapshotDictionary`` and ``StoreWrites``, compared with simple models.
 @Suite struct SnapshotDictionaryTests {
     @Test(arguments: [1, 2, 3] as [UInt64])
-    func itIsADictionaryWithStableCopies(_ seed: UInt64) {
+    func matchesDictionaryAndCopiesStayUnchanged(_ seed: UInt64) {
         var random = SplitMix64(seed: seed)
         var dictionary = SnapshotDictionary<Int, Int>()
         var model: [Int: Int] = [:]
@@ -71,7 +71,7 @@ import Testing
         }
     }
 
-    @Test func aRestoredWriteIsContainedOnce() {
+    @Test func restoredWriteIsNotDuplicated() {
         var writes = StoreWrites()
         let stamp = StoreStamp(milliseconds: 7, counter: 0)
         let entries = (0..<300).map { StoreEntry(StoreKey("b", "\($0)"), [], stamp: stamp, origin: "n") }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import StellarStore
 
-/// Wall clocks that are wrong, and the stamps of the nodes that have them.
+/// Tests the stamps of nodes with wrong wall clocks.
 struct StoreClockTests {
     private static let year = 365 * 86_400.0
 
@@ -30,7 +30,7 @@ struct StoreClockTests {
         return Double(milliseconds) / 1000 - 1_770_000_000 - bench.time
     }
 
-    @Test func oneClockThatIsAheadMovesNoStamps() throws {
+    @Test func singleFastClockDoesNotAdvanceStamps() throws {
         let bench = StoreBench(3)
         try bench.meet()
         try reportClocks(bench)
@@ -66,7 +66,7 @@ struct StoreClockTests {
         return bench
     }
 
-    @Test func aNewEpochHasTheRightTimeAgain() throws {
+    @Test func newEpochRestoresCorrectTime() throws {
         let bench = try ahead(2)
         #expect(bench.machines[1].stampLead(now: bench.now(1)) > .seconds(Self.year / 2))
         #expect(try error(bench.write("k", "v", at: 1), bench) > Self.year / 2)
@@ -76,7 +76,7 @@ struct StoreClockTests {
         #expect(bench.machines[0].entries(StoreBucket.store).count == 1)
         try bench.exchange(1, 0)
         #expect(bench.machines[1].stampLead(now: bench.now(1)) == .zero)
-        // In a split now, the later of two writes counts, however many there were before.
+        // During a partition, the later of two writes now wins, however many came before it.
         for number in 0..<5 { bench.write("k", "\(number)", at: 0) }
         bench.time += 6
         let last = try #require(bench.write("k", "last", at: 1))
@@ -106,7 +106,7 @@ struct StoreClockTests {
         #expect(bench.machines[0].clock.last.epoch == 1)
     }
 
-    @Test func aNodeAloneBeginsNoEpoch() {
+    @Test func isolatedNodeDoesNotStartEpoch() {
         let bench = StoreBench(1)
         bench.clockErrors[0] = Self.year
         bench.write("k", "v", at: 0)
@@ -115,7 +115,7 @@ struct StoreClockTests {
         #expect(bench.machines[0].clock.last.epoch == 0)
     }
 
-    @Test func stampsAreInTheOrderOfTheirEpochs() {
+    @Test func stampsAreOrderedByEpochFirst() {
         var clock = StoreClock()
         var last = StoreStamp.zero
         for epoch in 0...StoreStamp.lastEpoch {

@@ -100,7 +100,7 @@ struct StoreExchangeTests {
         #expect(bench.living(0) == ["x": "b"])
     }
 
-    @Test func messagesOutOfTurnFail() throws {
+    @Test func unexpectedMessagesFailTheExchange() throws {
         let bench = StoreBench(2)
         bench.write("x", "a", at: 0)
         var caller = bench.machines[0].exchange(with: "b", isFull: false)
@@ -122,8 +122,8 @@ struct StoreExchangeTests {
 
     // MARK: Full exchanges
 
-    /// A node that lost its disk and has written since: by its stamps it seems to have its earlier writes. Until all is compared, it
-    /// does not know what it lost.
+    /// A node that lost its disk and has written since appears, by its stamps, to have its earlier writes. Only a full
+    /// exchange reveals what it lost.
     @Test func aNodeThatLostItsDiskWaitsForItsOwnWrites() throws {
         let bench = StoreBench(2)
         bench.joinAll()
@@ -166,11 +166,11 @@ struct StoreExchangeTests {
         for index in 0..<2 { #expect(bench.living(index) == ["x": "a", "y": "lost here", "z": "new life"]) }
         #expect(bench.machines[0].isSynced)
         #expect(bench.machines[0].counters.differences == 1)
-        // The node gives no such stamp again.
+        // The node does not reuse such a stamp again.
         #expect(bench.write("w", "v", at: 0).map { $0.stamp > bench.vector(1, 0) } == true)
     }
 
-    @Test func remainingDifferencesCostLess() throws {
+    @Test func fullExchangesBackOffIfNodesStillDiffer() throws {
         let bench = StoreBench(2)
         bench.joinAll()
         try bench.exchange(0, 1)

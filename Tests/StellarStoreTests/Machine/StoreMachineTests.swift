@@ -3,11 +3,11 @@ import Testing
 
 @testable import StellarStore
 
-/// The handling of own writes and of gossip.
+/// Tests the handling of local writes and gossip messages.
 struct StoreMachineTests {
     // MARK: Own writes
 
-    @Test func aWriteIsHeldOnceItIsOnTheDisk() throws {
+    @Test func writeIsVisibleOnlyAfterCommit() throws {
         let bench = StoreBench(1)
         let change = StoreChange(StoreKey("b", "k"), [1])
         let transaction = bench.machines[0].begin([.write([change])], now: bench.now(0))
@@ -40,7 +40,7 @@ struct StoreMachineTests {
         #expect(stamps.count == 4 && stamps == stamps.sorted())
     }
 
-    @Test func aWriteIsLaterThanThePreviousOneOfItsTransaction() throws {
+    @Test func stampsIncreaseWithinTransaction() throws {
         let bench = StoreBench(2)
         bench.clockErrors[1] = 3600
         let theirs = try #require(bench.write("k", "theirs", at: 1))
@@ -63,7 +63,7 @@ struct StoreMachineTests {
         #expect(bench.machines[0].count == 0 && bench.machines[0].ownStamp == .zero)
     }
 
-    @Test func aClockBeyondTheLastStampWritesNothing() {
+    @Test func writeFailsIfClockIsPastLastStamp() {
         let bench = StoreBench(1)
         bench.clockErrors[0] = 10e9
         #expect(bench.write("k", "v", at: 0) == nil)
@@ -73,7 +73,7 @@ struct StoreMachineTests {
 
     /// The write with the greatest stamp may have been purged from the disk, with its tombstone.
     @Test(arguments: [true, false])
-    func aRestartGivesStampsAboveAllOnTheDisk(isInVector: Bool) {
+    func stampsAfterRestartExceedStoredStamps(isInVector: Bool) {
         let bench = StoreBench(1)
         let ahead = StoreStamp(milliseconds: 1_770_000_000_000 + 3_600_000)
         var disk = SimulatedDisk()
@@ -110,7 +110,7 @@ struct StoreMachineTests {
         #expect(try bench.takeRuns(1).isEmpty)
     }
 
-    @Test func newerEntriesStay() throws {
+    @Test func olderEntryDoesNotOverwriteNewer() throws {
         let bench = StoreBench(2)
         bench.write("k", "old", at: 0)
         let run = try #require(try bench.takeRuns(0).first)
@@ -137,7 +137,7 @@ struct StoreMachineTests {
         #expect(bench.machines[1].late.isEmpty)
     }
 
-    @Test func aGapIsExchangedUnlessGossipFillsIt() throws {
+    @Test func gapTriggersExchangeUnlessGossipFillsIt() throws {
         let bench = StoreBench(2)
         try bench.meet()
         for index in 0..<3 { bench.write("k\(index)", "v", at: 0) }
@@ -157,7 +157,7 @@ struct StoreMachineTests {
         #expect(bench.takeExchange(1)?.with == "a")
     }
 
-    @Test func manyWritesGoInMessagesThatFitADatagram() throws {
+    @Test func broadcastsAreSplitToFitDatagrams() throws {
         let bench = StoreBench(2)
         let changes = (0..<50).map { StoreChange(StoreKey("b", "key \($0)"), [UInt8](repeating: 1, count: 100)) }
         bench.store([.write(changes)], at: 0)
@@ -170,7 +170,7 @@ struct StoreMachineTests {
         #expect(bench.living(1).count == 50 && bench.vector(1, 0) == bench.machines[0].ownStamp)
     }
 
-    @Test func aWriteThatFitsNoDatagramIsAnnounced() throws {
+    @Test func oversizedWriteIsAnnouncedWithNotice() throws {
         let bench = StoreBench(2)
         try bench.meet()
         let large = String(repeating: "x", count: 5000)
@@ -193,7 +193,7 @@ struct StoreMachineTests {
         #expect(holder == "b" && vector["a"] == bench.machines[0].ownStamp)
     }
 
-    @Test func entriesOfAnotherNodeAreHeldAndClaimNothing() throws {
+    @Test func directEntriesDoNotAdvanceVector() throws {
         let bench = StoreBench(2)
         let entry = try #require(bench.write("k", "v", at: 0))
         bench.store([.take([entry])], at: 1)
@@ -202,7 +202,7 @@ struct StoreMachineTests {
         #expect(bench.machines[1].counters.stale == 1)
     }
 
-    @Test func theFarFutureIsQuarantinedAndBlocksNothing() throws {
+    @Test func farFutureStampIsQuarantinedWithoutBlockingWrites() throws {
         let bench = StoreBench(2)
         let far = StoreEntry(StoreKey("b", "far"), [1], stamp: .latest, origin: "z")
         let near = StoreEntry(StoreKey("b", "near"), [1], stamp: StoreStamp(rawValue: 5), origin: "z")
@@ -252,7 +252,7 @@ struct StoreMachineTests {
         try bench.receive(.seen(seen), at: 0)
         #expect(bench.machines[0].watermarks["b"] == seen.upTo)
         #expect(bench.take(0).contains(.seen(by: "b", upTo: seen.upTo)))
-        // Soon after, it waits, so that many writes make one message.
+        // Further acknowledgements are delayed, so that one message covers many writes.
         for index in 0..<3 {
             bench.write("k\(index)", "v", at: 0)
             try bench.receive(.fresh(try bench.takeRuns(0)[0]), at: 1)
@@ -263,7 +263,7 @@ struct StoreMachineTests {
         #expect(try bench.takeSent(1, to: 0).count == 1)
     }
 
-    @Test func theLaterOfTwoReportsCounts() throws {
+    @Test func newerAcknowledgementWins() throws {
         let bench = StoreBench(1)
         for index in 0..<3 { bench.write("\(index)", "v", at: 0) }
         let stamps = bench.machines[0].everything.map(\.stamp)
@@ -304,7 +304,7 @@ struct StoreMachineTests {
         #expect(bench.machines[0].isSynced && bench.machines[1].isSynced)
     }
 
-    @Test func aDifferenceIsExchanged() throws {
+    @Test func digestMismatchTriggersExchange() throws {
         let bench = StoreBench(2)
         try bench.meet()
         bench.write("k", "v", at: 0)
@@ -316,7 +316,7 @@ struct StoreMachineTests {
     }
 
     /// No writes are missing, but the stores differ.
-    @Test func aMissingTombstoneIsADifference() throws {
+    @Test func missingTombstoneTriggersExchange() throws {
         let bench = StoreBench(2)
         try bench.meet()
         bench.write("k", nil, at: 0)
@@ -389,8 +389,8 @@ struct StoreMachineTests {
         #expect(waits.allSatisfy { $0 > 0.9 && $0 < 31 } && (waits.last ?? 0) > 29 && (waits.first ?? 9) < 3)
     }
 
-    /// A write that no node has any more is not requested for ever.
-    @Test func unavailableWritesAreGivenUp() throws {
+    /// A write that no node has any more is not requested forever.
+    @Test func stopsRequestingWritesThatNoNodeHas() throws {
         let bench = StoreBench(2)
         bench.joinAll()
         let lost = StoreMessage.notice(holder: "b", VersionVector(["z": StoreStamp(rawValue: 9)]))

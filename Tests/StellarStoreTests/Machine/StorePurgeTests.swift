@@ -5,10 +5,10 @@ import Testing
 
 /// The purge of tombstones, and the handling of nodes that did not see them.
 struct StorePurgeTests {
-    /// After so many days a delete is old, whenever it was made.
+    /// The number of days after which any tombstone is old enough to purge.
     private static let old = 3
 
-    /// Two nodes that have a delete, and know it of each other.
+    /// Creates nodes that all have a tombstone and know that the others do.
     private func deleted(_ count: Int = 2) throws -> StoreBench {
         let bench = StoreBench(count)
         bench.joinAll()
@@ -143,7 +143,7 @@ struct StorePurgeTests {
         return (bench, old)
     }
 
-    @Test func anOldDiskDoesNotResurrect() throws {
+    @Test func staleDiskDoesNotResurrectDeletedKeys() throws {
         for caller in 0..<2 {
             let (bench, old) = try purged()
             bench.restart(1, on: old)
@@ -168,7 +168,7 @@ struct StorePurgeTests {
         }
     }
 
-    @Test func anOldDiskDoesNotResurrectByGossip() throws {
+    @Test func staleDiskDoesNotResurrectKeysThroughGossip() throws {
         let (bench, old) = try purged()
         let entry = try #require(old[StoreKey("b", "k")])
         try bench.receive(.learnt([entry]), at: 0)
@@ -199,8 +199,8 @@ struct StorePurgeTests {
         }
     }
 
-    /// An earlier delete that arrives first does not vouch for the entry after it: a later delete may be forgotten.
-    @Test func anEarlierDeleteDoesNotLetADoubtfulEntryIn() throws {
+    /// An earlier tombstone does not validate a newer entry, because a later tombstone may have been purged.
+    @Test func olderTombstoneDoesNotValidateDoubtfulEntry() throws {
         for caller in 0..<2 {
             let (bench, old) = try purged()
             bench.restart(1, on: old)
@@ -247,7 +247,7 @@ struct StorePurgeTests {
         #expect(bench.machines[0].value(other.key) == other)
     }
 
-    @Test func aKeyWrittenSinceIsNotPurged() throws {
+    @Test func rewrittenKeyIsNotPurged() throws {
         let bench = try deleted()
         // Another member keeps the tombstone, until the test purges it.
         bench.machines[0].members["c"] = StoreMember(name: "c", lostSince: nil)
@@ -260,8 +260,8 @@ struct StorePurgeTests {
 
     // MARK: Members
 
-    /// Anyone can invent names in gossip without a key.
-    @Test func aNameFromGossipAloneIsNoMember() throws {
+    /// Without a gossip key, anyone can forge member names.
+    @Test func gossipAloneDoesNotCreateMember() throws {
         let bench = StoreBench(2)
         for number in 0..<100 {
             bench.machines[0].joined("invented \(number)", now: bench.now(0), using: &bench.random)
@@ -278,8 +278,8 @@ struct StorePurgeTests {
         #expect(bench.disks[0].image.members == [StoreMember(name: "b", lostSince: nil)])
     }
 
-    /// A vector that fits no message would end all exchanges.
-    @Test func inventedWritersAreLimited() throws {
+    /// A vector that exceeds the message size would break all exchanges.
+    @Test func forgedOriginsAreLimited() throws {
         let bench = StoreBench(1)
         let stamp = StoreStamp(rawValue: 5)
         for number in 0..<StoreLimits.origins + 10 {
@@ -338,7 +338,7 @@ struct StorePurgeTests {
     }
 
     /// The stamps of this cluster are far ahead of its clocks. A node is cut off for minutes, and its clock is a bit wrong.
-    @Test func aShortSplitQuarantinesNothing() throws {
+    @Test func shortPartitionQuarantinesNothing() throws {
         let bench = StoreBench(3)
         bench.joinAll()
         bench.write("old", "v", at: 0)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import StellarStore
 
-/// Accept and drop of quarantined writes.
+/// Tests accepting and dropping quarantined writes.
 struct StoreQuarantineTests {
     private func far(_ key: String, _ value: [UInt8]?, _ counter: UInt16 = 0) -> StoreEntry {
         let stamp = StoreStamp(milliseconds: StoreStamp.latest.milliseconds, counter: counter)
@@ -51,8 +51,8 @@ struct StoreQuarantineTests {
         #expect(bench.disks[0].quarantined == bench.machines[0].quarantined)
     }
 
-    /// A later write of the key decides, too.
-    @Test func aLaterWriteOfTheKeyDecides() {
+    /// A later write of the same key also resolves the quarantine.
+    @Test func laterWriteResolvesQuarantine() {
         let bench = StoreBench(1)
         let early = StoreEntry(StoreKey("b", "k"), [1], stamp: StoreStamp(rawValue: 5), origin: "c")
         for value in ["v", nil] {
@@ -61,7 +61,7 @@ struct StoreQuarantineTests {
             bench.write("k", value, at: 0)
             #expect(bench.machines[0].quarantined.isEmpty && bench.disks[0].quarantined.isEmpty)
         }
-        // It does not decide about a write with a later stamp.
+        // It does not resolve a quarantined write with a later stamp.
         bench.store([.take([far("k", [1])])], at: 0)
         bench.write("k", "v", at: 0)
         #expect(bench.machines[0].quarantined.count == 1)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import StellarStore
 
-/// How a node sends its writes to nodes that gossip missed.
+/// Tests resending writes to nodes that gossip missed.
 struct StoreResendTests {
     /// A node with this number of others, all at rest.
     private func met(_ count: Int) throws -> StoreBench {
@@ -43,7 +43,7 @@ struct StoreResendTests {
         #expect(sent["c"] == [.fresh(run), .notice(holder: "a", VersionVector(["a": run.upTo]))])
         for message in sent["c"] ?? [] { try bench.receive(message, at: 2) }
         #expect(bench.living(2) == ["k": "v"] && bench.vector(2, 0) == run.upTo)
-        // With that it has all: it starts no exchange.
+        // The node is now up to date, so it starts no exchange.
         bench.pass(1, at: 2)
         let said = bench.said[2]
         #expect(!said.contains { if case .exchange = $0 { true } else { false } })
@@ -53,8 +53,8 @@ struct StoreResendTests {
         #expect(bench.machines[0].counters.resent == 1)
     }
 
-    /// Members of gossip that have no store, other software or invented ones, delay nobody.
-    @Test func nodesWithAStoreComeFirst() throws {
+    /// Gossip members without a store, such as other software or forged names, do not delay real nodes.
+    @Test func resendsPreferNodesWithStore() throws {
         let bench = try met(3)
         for other in [1, 2] { try bench.exchange(0, other) }
         for number in 0..<200 { bench.machines[0].joined("x\(number)", now: bench.now(0), using: &bench.random) }
@@ -87,7 +87,7 @@ struct StoreResendTests {
 
     /// Values too large for a datagram, and more writes than the node keeps for resends.
     @Test(arguments: [["large"], (0..<20).map { "\($0)" }])
-    func aNodeThatMissesTooMuchExchanges(keys: [String]) throws {
+    func nodeFarBehindStartsExchange(keys: [String]) throws {
         let bench = try met(2)
         for key in keys { bench.write(key, String(repeating: "v", count: key == "large" ? 4000 : 900), at: 0) }
         _ = bench.take(0)
@@ -158,7 +158,7 @@ struct StoreResendTests {
     }
 
     /// A round without resends of the first write is not the last one.
-    @Test func writesBeforeARoundAreResentFromThenOn() throws {
+    @Test func resendsContinueForWritesMadeBeforeRound() throws {
         let bench = try met(2)
         bench.write("k", "v", at: 0)
         try bench.receive(.fresh(try #require(try bench.takeRuns(0).first)), at: 1)
@@ -170,7 +170,7 @@ struct StoreResendTests {
         #expect(bench.living(1) == ["k": "v", "l": "v"])
     }
 
-    /// Also if a write's origin is dead, probes of the other nodes spread it.
+    /// Even if a write's origin is down, the other nodes' probes spread it.
     @Test func aChangeStartsFrequentProbes() throws {
         let bench = try met(2)
         bench.write("k", "v", at: 0)

@@ -54,7 +54,7 @@ struct StoreStampTests {
         #expect(stamp == StoreStamp(milliseconds: 5000))
     }
 
-    @Test func aClockBeyondAllStampsGivesNone() {
+    @Test func clockPastLastStampIssuesNoStamp() {
         var clock = StoreClock()
         let (none, first) = (Self.next(&clock, .max), Self.next(&clock, 5000))
         #expect(none == nil && first == StoreStamp(milliseconds: 5000))
@@ -67,7 +67,7 @@ struct StoreEntryTests {
         return StoreEntry(StoreKey("b", "k"), value, stamp: StoreStamp(rawValue: stamp), origin: origin)
     }
 
-    @Test func theLaterWinsThenTheGreaterNodeThenTheContent() {
+    @Test func conflictsResolveByStampThenOriginThenContent() {
         let inOrder = [
             entry("z", 1, "z"), entry("z", 2, "a"), entry("a", 2, "b"), entry("b", 2, "b"), entry(nil, 2, "b"),
             entry("", 3, "a"),
@@ -77,7 +77,7 @@ struct StoreEntryTests {
         }
     }
 
-    @Test func keysAreBytes() {
+    @Test func keysCompareAsBytes() {
         let (composed, decomposed) = ("caf\u{E9}", "cafe\u{301}")
         #expect(composed == decomposed)
         #expect(StoreKey("b", composed) != StoreKey("b", decomposed))
@@ -176,7 +176,7 @@ struct VersionVectorTests {
         VersionVector(stamps.mapValues { StoreStamp(rawValue: $0) })
     }
 
-    @Test func aMergeCoversBoth() {
+    @Test func mergedVectorCoversBothInputs() {
         let (one, other) = (vector(["a": 5, "b": 1]), vector(["a": 3, "c": 9]))
         var both = one
         both.merge(other)

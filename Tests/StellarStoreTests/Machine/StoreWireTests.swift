@@ -66,7 +66,7 @@ struct StoreWireTests {
     }
 
     /// Pins the bytes of a message, so that no change is accidental.
-    @Test func theFormat() throws {
+    @Test func wireFormatIsStable() throws {
         let run = StoreRun(
             origin: "n1",
             previous: StoreStamp(rawValue: 10),

@@ -1,4 +1,4 @@
-// Builds an app in code, writes it as an app file, places it by the capacity of the nodes, and handles a crash.
+// Builds an app in code, prints it as an app file, places it by node capacity, and handles a crash.
 //
 //     swift run AppInCode
 

@@ -1,8 +1,8 @@
-// Places the app of a file on three nodes, scales it, and prints what each node has to do.
+// Reads an app file, places the app on three nodes, scales it up, and prints the resulting plan.
 //
 //     swift run Embedding ../example.conf
 //
-// StellarCore does no I/O, so the program reads the file itself. The marked snippets are those of the documentation.
+// StellarCore performs no I/O, so this example reads the file itself. The documentation quotes the marked snippets.
 
 import Glibc
 import StellarCore
@@ -14,7 +14,7 @@ func fail(_ message: String) -> Never {
     exit(1)
 }
 
-/// The bytes of a file, at most one more than an app file may have.
+/// Reads a file, stopping one byte past the size limit so that the parser can report an oversized file.
 func contents(of path: String) -> [UInt8] {
     guard let file = fopen(path, "r") else { fail("cannot open \(path): \(String(cString: strerror(errno)))") }
     defer { fclose(file) }

@@ -4,8 +4,14 @@ import StellarAPI
 struct ClusterKeysAdd: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "add",
-        abstract: "Have all nodes decrypt with a key.",
-        usage: "sctl [global options] cluster keys add <key> | --file <file>"
+        abstract: "Add a gossip key to all nodes.",
+        usage: "sctl [global options] cluster keys add <key> | --file <file>",
+        discussion: """
+            Nodes can then decrypt messages with this key. To encrypt with it, run 'sctl cluster keys use'.
+
+            EXAMPLES:
+              sctl cluster keys add --file new.key
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -4,8 +4,9 @@ import StellarAPI
 struct ClusterKeysList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the keys by their fingerprints, with the nodes that have and that use them.",
-        usage: "sctl [global options] cluster keys list"
+        abstract: "List gossip keys and the nodes that have them.",
+        usage: "sctl [global options] cluster keys list",
+        discussion: "PRIMARY ON counts the nodes that encrypt with the key."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -6,8 +6,8 @@ import StellarPlatform
 struct KeyArgument: ParsableArguments {
     @Argument(
         help: ArgumentHelp(
-            "16, 24 or 32 bytes in base64 or hexadecimal; '-' reads them from stdin, where no other user sees them. For "
-                + "'use' and 'remove' a fingerprint will do.",
+            "A key of 16, 24 or 32 bytes in base64 or hexadecimal, or - to read it from stdin and keep it out "
+                + "of your shell history. 'use' and 'remove' also accept a fingerprint.",
             valueName: "key"
         )
     )
@@ -15,7 +15,7 @@ struct KeyArgument: ParsableArguments {
 
     @Option(
         name: [.long, .customShort("f")],
-        help: ArgumentHelp("The file with the key, instead of the key itself.", valueName: "file"),
+        help: ArgumentHelp("Read the key from this file.", valueName: "file"),
         completion: .file()
     )
     var file: String?
@@ -41,7 +41,7 @@ struct KeyArgument: ParsableArguments {
         let text = try text(console)
         if Self.isFingerprint(text) {
             guard acceptsFingerprint else {
-                throw Failure("this is a fingerprint; nodes that do not have the key need the key itself")
+                throw Failure("this is a fingerprint; to add a key, pass the key itself")
             }
             request.fingerprint = text.lowercased()
             return request

@@ -7,8 +7,11 @@ struct ClusterQuarantineAccept: Verb {
         abstract: "Apply quarantined writes.",
         usage: "sctl [global options] cluster quarantine accept <key>...",
         discussion: """
-            A node that has the write makes it again, as if it was requested now: an accepted app starts to run, and the \
-            present value of its key is replaced.
+            Each write is applied as if it had just been made, and replaces the current value of its key. An accepted \
+            app starts running, and an accepted delete removes the value.
+
+            EXAMPLES:
+              sctl cluster quarantine accept shop
             """
     )
 

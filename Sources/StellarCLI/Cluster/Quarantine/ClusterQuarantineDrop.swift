@@ -6,8 +6,14 @@ struct ClusterQuarantineDrop: Verb {
         commandName: "drop",
         abstract: "Discard quarantined writes.",
         usage: "sctl [global options] cluster quarantine drop <key>...",
-        discussion:
-            "They cannot be restored. A node that does not respond still has them: it is named, and the exit code is 5."
+        discussion: """
+            This cannot be undone. If a node does not respond, it keeps its copy of the writes, and the command exits \
+            with 5.
+
+            EXAMPLES:
+              sctl cluster quarantine drop shop
+              sctl cluster quarantine drop node-9/19c7a3f5d2400000
+            """
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

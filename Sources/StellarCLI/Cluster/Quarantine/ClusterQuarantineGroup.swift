@@ -7,9 +7,9 @@ struct ClusterQuarantineGroup: AsyncParsableCommand {
         commandName: "quarantine",
         abstract: "List, accept or drop quarantined writes.",
         discussion: """
-            A node that was disconnected for longer than deletes are remembered may bring back deleted values, and a clock \
-            may be wrong by centuries. Nodes quarantine such writes: they have no effect until you decide. 'accept' writes \
-            them again as new, 'drop' discards them.
+            Nodes quarantine a write if they cannot tell whether it is still valid. This happens if a node was \
+            disconnected for so long that it could bring back deleted data, or if a clock was far off. A quarantined \
+            write has no effect until you accept it.
             """,
         subcommands: [ClusterQuarantineList.self, ClusterQuarantineAccept.self, ClusterQuarantineDrop.self]
     )
@@ -18,7 +18,10 @@ struct ClusterQuarantineGroup: AsyncParsableCommand {
 /// The arguments that select quarantined writes by key or ID.
 struct QuarantinedArgument: ParsableArguments {
     @Argument(
-        help: ArgumentHelp("A KEY as 'list' has it, or an ID where there are several of that key.", valueName: "key")
+        help: ArgumentHelp(
+            "A KEY from 'sctl cluster quarantine list'. If a key has several writes, use the ID instead.",
+            valueName: "key"
+        )
     )
     var names: [String] = []
 

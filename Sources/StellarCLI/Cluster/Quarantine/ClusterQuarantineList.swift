@@ -6,9 +6,9 @@ import SwiftProtobuf
 struct ClusterQuarantineList: Verb {
     static let configuration = CommandConfiguration.verb(
         commandName: "list",
-        abstract: "List the quarantined writes of all nodes.",
+        abstract: "List the quarantined writes on all nodes.",
         usage: "sctl [global options] cluster quarantine list",
-        discussion: "WRITE is the size of the value, or a delete."
+        discussion: "WRITE shows the size of the value, or 'delete'."
     )
 
     @OptionGroup(title: "Global options") var globals: GlobalOptions

@@ -2,15 +2,15 @@ import Glibc
 import StellarCore
 import StellarSystem
 
-/// The authority that Caddy orders certificates from (RFC 8555).
+/// The ACME certificate authority that Caddy orders certificates from (RFC 8555).
 struct ACMEAuthority: Sendable, Hashable {
-    /// The URL of its directory; empty for Let's Encrypt.
+    /// The ACME directory URL; empty for Let's Encrypt.
     var directory = ""
-    /// PEM file: the certificates that its own is verified with; empty for the host's.
+    /// The path of a PEM file with the roots for verifying the CA's server; empty to use the host's trust store.
     var roots = ""
-    /// For the account; may be empty.
+    /// The account's contact address; may be empty.
     var email = ""
-    /// For an authority that knows its customers: `KEYID:KEY`, or the path of a file with it.
+    /// The external account binding, as `KEYID:KEY` or the path of a file that contains it.
     var account = ""
 
     private static let rootsFile = "acme-roots.pem"
@@ -28,7 +28,7 @@ struct ACMEAuthority: Sendable, Hashable {
         chmod(copy, 0o644)
     }
 
-    /// The issuer in Caddy's configuration. Other nodes answer its challenges by HTTP.
+    /// The issuer for Caddy's configuration. TLS-ALPN is disabled, because other nodes can answer only HTTP challenges.
     var issuer: JSONNode {
         let challenges: JSONNode = .dictionary([("tls-alpn", .dictionary([("disabled", .flag(true))]))])
         var members: [(String, JSONNode)] = [("module", .text("acme")), ("challenges", challenges)]
@@ -44,31 +44,31 @@ struct ACMEAuthority: Sendable, Hashable {
         return .dictionary(members)
     }
 
-    /// What Caddy's storage calls it: `acme-v02.api.letsencrypt.org-directory`.
+    /// The CA's directory name in Caddy's storage, such as `acme-v02.api.letsencrypt.org-directory`.
     var folder: String {
         let url = directory.isEmpty ? "https://acme-v02.api.letsencrypt.org/directory" : directory
         let place = url[(url.firstRange(of: "://")?.upperBound ?? url.startIndex)...].prefix { !"?#".contains($0) }
         return place.pathParts.joined(separator: "-").replacing(":", with: "-").lowercased()
     }
 
-    /// The same for people: without the key of the account.
+    /// A copy without the account key, for display.
     var withoutKey: ACMEAuthority {
         var copy = self
         if let (id, _) = binding { copy.account = "\(id):hidden" }
         return copy
     }
 
-    /// The external account, which the order binds the new one to (section 7.3.4).
+    /// The parsed external account binding (RFC 8555, section 7.3.4).
     private var binding: (id: String, key: String)? {
         let text = account.hasPrefix("/") ? ProcFile.read(account) ?? "" : account
         let parts = text.filter { !$0.isWhitespace }.split(separator: ":", maxSplits: 1).map(String.init)
         return parts.count == 2 ? (parts[0], parts[1]) : nil
     }
 
-    /// What is wrong with the settings; nil if nothing is.
+    /// A description of the first invalid setting; nil if all are valid.
     var problem: String? {
         if !roots.isEmpty, access(roots, R_OK) != 0 { return "ProxyACMERoots: cannot read \(roots)" }
-        if !account.isEmpty, binding == nil { return "ProxyACMEAccount: there is no KEYID:KEY in it" }
+        if !account.isEmpty, binding == nil { return "ProxyACMEAccount: expected the form KEYID:KEY" }
         return nil
     }
 }

@@ -8,17 +8,17 @@ struct CaddyStorage: Sendable {
     /// `<DataDir>/proxy/storage`.
     var directory: String
 
-    /// Whether it has the authority for private names. Caddy makes one when it starts without.
-    var hasAuthority: Bool { SharedPlace(SharedPlace.authority).flatMap(date) != nil }
+    /// Whether the storage contains the CA for private names. Caddy creates one at startup if it is missing.
+    var hasAuthority: Bool { SharedStoragePath(SharedStoragePath.authority).flatMap(date) != nil }
 
-    /// When the files of each place were written, for those that are complete.
-    func written() -> [SharedPlace: Int64] {
-        var found: [SharedPlace: Int64] = [:]
+    /// Returns the modification time of each complete set of shared files.
+    func written() -> [SharedStoragePath: Int64] {
+        var found: [SharedStoragePath: Int64] = [:]
         func add(_ path: String) {
-            guard let place = SharedPlace(path), let date = date(of: place) else { return }
+            guard let place = SharedStoragePath(path), let date = date(of: place) else { return }
             found[place] = date
         }
-        add(SharedPlace.authority)
+        add(SharedStoragePath.authority)
         for authority in names("acme") {
             for folder in ["users", "challenge_tokens"] {
                 for name in names("acme/\(authority)/\(folder)") { add("acme/\(authority)/\(folder)/\(name)") }
@@ -52,20 +52,20 @@ struct CaddyStorage: Sendable {
         guard try DirectoryOwner.access(directory, body) != nil else { throw Disk.failure("open", directory) }
     }
 
-    /// The files of a place, as paths below the storage. Caddy writes them one after the other.
-    private func files(of place: SharedPlace) -> [String]? {
+    /// Returns the paths of a place's files, relative to the storage. Caddy writes them one at a time.
+    private func files(of place: SharedStoragePath) -> [String]? {
         switch place.kind {
         case .authority: return ["root.crt", "root.key"].map { "\(place.path)/\($0)" }
-        case .added: return ["\(place.path)/\(AddedCertificates.file)"]
+        case .added: return ["\(place.path)/\(UploadedCertificates.file)"]
         case .challenge: return [place.path]
         case .account, .certificate:
-            let names = names(place.path).filter(SharedPlace.isName)
+            let names = names(place.path).filter(SharedStoragePath.isName)
             return names.count == (place.kind == .account ? 2 : 3) ? names.map { "\(place.path)/\($0)" } : nil
         }
     }
 
-    /// Nil where a file is missing.
-    func date(of place: SharedPlace) -> Int64? {
+    /// Returns the latest modification time of a place's files, or nil if one is missing.
+    func date(of place: SharedStoragePath) -> Int64? {
         var latest: Int64?
         for file in files(of: place) ?? [] {
             var status = stat()
@@ -75,10 +75,10 @@ struct CaddyStorage: Sendable {
         return latest
     }
 
-    /// The largest file: a chain of certificates has some thousand bytes.
+    /// The maximum file size. A certificate chain takes a few kilobytes.
     static let maximumBytes = 64 << 10
 
-    func read(_ place: SharedPlace) -> SharedFiles? {
+    func read(_ place: SharedStoragePath) -> SharedFiles? {
         guard let files = files(of: place), let written = date(of: place) else { return nil }
         var texts: [String: String] = [:]
         for file in files {
@@ -88,16 +88,16 @@ struct CaddyStorage: Sendable {
         return SharedFiles(written: written, texts: texts)
     }
 
-    /// Replaces the files of a place. Caddy finds the old ones or the new ones.
-    func write(_ files: SharedFiles, to place: SharedPlace) throws {
-        guard files.texts.keys.allSatisfy(SharedPlace.isName) else { return }
+    /// Replaces the files of a place, so that Caddy never sees a mix of old and new files.
+    func write(_ files: SharedFiles, to place: SharedStoragePath) throws {
+        guard files.texts.keys.allSatisfy(SharedStoragePath.isName) else { return }
         try modify { try Self.write(files, to: place, in: $0) }
     }
 
-    private static func write(_ files: SharedFiles, to place: SharedPlace, in directory: String) throws {
+    private static func write(_ files: SharedFiles, to place: SharedStoragePath, in directory: String) throws {
         let parent = "\(directory)/" + place.path.pathParts.dropLast().joined(separator: "/")
         let name = place.path.pathParts.last ?? ""
-        // A hidden folder is no place.
+        // Hidden directories are never shared.
         let (new, old) = ("\(parent)/.new", "\(parent)/.old")
         try Disk.makeDirectory(parent, mode: 0o700)
         for folder in [new, old] { try Disk.removeDirectory(folder) }
@@ -117,24 +117,24 @@ struct CaddyStorage: Sendable {
         for folder in [new, old] { try Disk.removeDirectory(folder) }
     }
 
-    /// Removes the file of a challenge.
-    func remove(_ place: SharedPlace) { try? modify { unlink("\($0)/\(place.path)") } }
+    /// Removes an ACME challenge file.
+    func remove(_ place: SharedStoragePath) { try? modify { unlink("\($0)/\(place.path)") } }
 
-    /// Removes the certificates that the former authority of this node signed.
+    /// Removes the certificates that this node's previous CA signed.
     func removeOwnCertificates() {
         for host in names("certificates/local") {
             try? modify { try Disk.removeDirectory("\($0)/certificates/local/\(host)") }
         }
     }
 
-    /// Removes the CA for private names and its certificates, unless they are of this generation.
+    /// Removes the CA for private names and its certificates, unless they belong to this generation.
     ///
     /// - Returns: whether a CA was removed.
     func discardAuthority(before generation: String) throws -> Bool {
         let marker = "authority-generation"
         guard text(of: marker) != generation else { return false }
         let hadAuthority = hasAuthority
-        try modify { try Disk.removeDirectory("\($0)/\(SharedPlace.authority)") }
+        try modify { try Disk.removeDirectory("\($0)/\(SharedStoragePath.authority)") }
         removeOwnCertificates()
         try modify { try Disk.replace("\($0)/\(marker)", with: generation, mode: 0o600, isDurable: true) }
         return hadAuthority
@@ -142,13 +142,15 @@ struct CaddyStorage: Sendable {
 
     // MARK: Locks
 
-    /// Caddy orders nothing for a host while there is this file. One that is older than ten seconds does not count.
+    /// Caddy does not order a certificate for a host name while this file exists. It ignores a lock older than ten
+    /// seconds.
     private func lockFile(_ host: String) -> String { "locks/issue_cert_\(host).lock" }
 
-    /// Keeps Caddy from ordering a certificate for a host; it waits. It has to be called again within ten seconds.
+    /// Makes Caddy wait instead of ordering a certificate for a host name. Call this again within ten seconds to keep
+    /// the lock.
     func lock(_ host: String, now: Int64) {
         let (file, date) = (lockFile(host), WallClock.rfc3339(now))
-        // Caddy's own lock stays: its order is under way.
+        // Leave Caddy's own lock alone, because its order is in progress.
         if let text = text(of: file), !text.contains(Self.holder) { return }
         let text = #"{"created":"\#(date)","updated":"\#(date)",\#(Self.holder)}"#
         try? modify { directory in
@@ -162,6 +164,6 @@ struct CaddyStorage: Sendable {
         try? modify { unlink("\($0)/\(lockFile(host))") }
     }
 
-    /// In this node's locks, and not in those of Caddy.
+    /// The marker that distinguishes Stellar's locks from Caddy's.
     private static let holder = #""holder":"stellar""#
 }

@@ -1,13 +1,13 @@
 import StellarStore
 
-/// Which node orders the certificate of a host: one for each host, so that an authority does not get the same order from every node.
-/// The others wait for it.
+/// Elects one node to order each host name's certificate, so that the CA does not get duplicate orders. The other nodes
+/// wait.
 struct CertificateOrders {
-    /// Seconds for which a node is the one that orders; then it is another one's turn, as the way of a node to the authority may be
-    /// closed. Let's Encrypt allows five failures an hour.
+    /// The number of seconds before another node is elected, in case the current one cannot reach the CA. Let's Encrypt
+    /// allows five failures an hour.
     static let turn: Int64 = 900
 
-    /// What this node does.
+    /// The host names that this node orders certificates for, or waits for.
     struct Plan: Sendable, Hashable {
         /// The hosts whose certificate another node orders.
         var waits: Set<String> = []
@@ -15,8 +15,8 @@ struct CertificateOrders {
         var orders: Set<String> = []
     }
 
-    /// Caddy tries for three minutes, and a further order meanwhile changes nothing. But it may have lost the first: so there are
-    /// three, each this number of seconds after the one before.
+    /// The number of seconds between attempts. Caddy retries an order for three minutes and ignores duplicates
+    /// meanwhile, but it may have lost the first one.
     private static let pause: Int64 = 60
     private static let attempts = 3
 
@@ -26,12 +26,12 @@ struct CertificateOrders {
         var latest: Int64
     }
 
-    /// What this node has ordered, by host.
+    /// This node's orders, keyed by host name.
     private var ordered: [String: Order] = [:]
 
     /// - Parameters:
-    ///   - hosts: those that need a certificate, or a new one.
-    ///   - nodes: those whose proxy runs.
+    ///   - hosts: The host names that need a new or renewed certificate.
+    ///   - nodes: The nodes whose proxy is running.
     ///   - now: seconds since 1970.
     mutating func plan(_ hosts: Set<String>, nodes: some Collection<String>, own: String, now: Int64) -> Plan {
         let turn = now / Self.turn
@@ -50,11 +50,11 @@ struct CertificateOrders {
         return plan
     }
 
-    /// Orders again what failed, without a wait for the next turn.
+    /// Lets failed orders be retried immediately.
     mutating func reset() { ordered = [:] }
 
-    /// The node with the highest weight for this host (rendezvous hashing, Thaler and Ravishankar 1998): all nodes that know the
-    /// same ones agree.
+    /// Returns the node with the highest weight for a host name (rendezvous hashing, Thaler and Ravishankar 1998).
+    /// Nodes with the same member list agree on the result.
     static func node(for host: String, among nodes: some Collection<String>, turn: Int64) -> String? {
         nodes.max { (weight(host, $0, turn), $0) < (weight(host, $1, turn), $1) }
     }

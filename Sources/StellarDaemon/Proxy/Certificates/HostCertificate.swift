@@ -2,27 +2,27 @@ import StellarCore
 import StellarRPC
 import StellarState
 
-/// The certificate of a host with HTTPS, as Caddy's files have it.
+/// The state of an HTTPS host name's certificate, read from Caddy's files.
 struct HostCertificate: Sendable, Hashable {
-    /// The name that a client asked for: below a wildcard host there are several.
+    /// The name that a client requested. A wildcard host can have several.
     var host: String
     /// nil if it has no certificate yet.
     var file: CertificateFile?
-    /// Why the latest order failed; nil if it did not.
+    /// The error from the latest order; nil if it did not fail.
     var problem: String?
 
-    /// When the certificate is valid, in seconds since 1970. nil if it is from the cluster's own CA, whose certificates last
-    /// for hours and are renewed only when a client connects.
+    /// The certificate's validity period, in seconds since 1970. It is nil for the cluster's own CA, whose certificates
+    /// last for hours and are renewed only when a client connects.
     var monitoredPeriod: ClosedRange<Int64>? {
         guard let file, !file.issuer.hasPrefix("CN=Stellar") else { return nil }
         return min(file.start, file.expiry)...file.expiry
     }
 
-    /// A host that has no certificate because the order failed, in words. Names below a wildcard host do not count: strangers
-    /// choose them.
+    /// Describes a host name that has no certificate because its order failed. Names under a wildcard are ignored,
+    /// because any client can request them.
     static func problem(_ routes: ProxyRoutes, in directory: String) -> String? {
         let secure = routes.secure
-        // Mostly nothing failed: then no certificate has to be read.
+        // Usually no order has failed, so no certificate needs to be read.
         guard !secure.isDisjoint(with: failures(in: "\(directory)/logs").keys) else { return nil }
         for certificate in list(routes, in: directory) where certificate.file == nil {
             guard let reason = certificate.problem, secure.contains(certificate.host) else { continue }
@@ -58,7 +58,8 @@ struct HostCertificate: Sendable, Hashable {
         }
     }
 
-    /// Those that Caddy obtained: `<issuer>/<name>/<name>.crt`. Of several issuers the newest counts.
+    /// Returns the certificates that Caddy obtained, from `<issuer>/<name>/<name>.crt`. If several issuers have one,
+    /// the newest wins.
     private static func ordered(below directory: String) -> [String: CertificateFile] {
         var files: [String: CertificateFile] = [:]
         for issuer in (try? Disk.names(in: directory)) ?? [] {
@@ -72,7 +73,7 @@ struct HostCertificate: Sendable, Hashable {
         return files
     }
 
-    /// By name: when the latest order failed, in seconds since 1970, and why.
+    /// Returns the time (seconds since 1970) and reason of the latest failed order for each name.
     private static func failures(in logs: String) -> [String: (time: Int64, reason: String)] {
         var failures: [String: (time: Int64, reason: String)] = [:]
         for entry in CaddyLog(directory: logs).entries()

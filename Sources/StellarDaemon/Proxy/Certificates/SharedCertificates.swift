@@ -5,14 +5,15 @@ import StellarState
 import StellarStore
 import StellarSystem
 
-/// This node's part in the certificates of all nodes: their proxies work as if they had one storage.
+/// Replicates Caddy's storage through the store, so that all proxies behave as if they shared one storage.
 ///
 /// ```
 /// Caddy ──► DataDir/proxy/storage ◄──► store, encrypted ◄──► the other nodes
 /// ```
 ///
-/// So every node serves every host, answers the challenges of each other's orders, and a new one has all certificates before its
-/// first request. It needs a key that only the nodes have, which is that of gossip. Without one each node has its own certificates.
+/// Every node can then serve every host name and answer ACME challenges for other nodes' orders, and a new node has all
+/// certificates before its first request. The files are encrypted with a key derived from the gossip key. Without a
+/// gossip key, each node manages its own certificates.
 actor SharedCertificates {
     private let storage: CaddyStorage
     private let store: any StorePort
@@ -21,22 +22,22 @@ actor SharedCertificates {
     private let nodes: @Sendable () async -> [String]
     private let clock: HostClock
     private let logger: Logger
-    /// Held while storage and store are compared.
+    /// Held while Caddy's storage is synchronized with the store.
     private let turn = KeyedLock<Int>()
 
-    /// Entries of the store that were decrypted, and when their files were written; nil for those that no key fits.
-    private var known: [SharedPlace: (stamp: StoreStamp, written: Int64?)] = [:]
+    /// Caches the modification time of each decrypted store entry; `written` is nil if no key could decrypt it.
+    private var known: [SharedStoragePath: (stamp: StoreStamp, written: Int64?)] = [:]
     private var knownKeys: [GossipKey] = []
     private var orders = CertificateOrders()
     /// Hosts whose certificate this node has to order.
     private var due: Set<String> = []
-    /// Since when these wait for the proxies of other nodes; nil while they do not.
+    /// The time at which the due orders began waiting for other nodes' proxies; nil if they are not waiting.
     private var waitingSince: ContinuousClock.Instant?
-    /// Of hosts: when their certificate was written, and from when on Caddy renews it.
+    /// The modification time and the renewal time of each host name's certificate.
     private var renewals: [String: (written: Int64, date: Int64)] = [:]
     private var locked: Set<String> = []
-    /// Another authority costs a restart of Caddy, and requests. One that ran before this daemon keeps its own: in a cluster that
-    /// was just secured, each has one.
+    /// Whether to keep this node's CA for private names. Replacing it restarts Caddy and drops requests, so a Caddy
+    /// that was running before this daemon keeps its own. In a newly secured cluster, every node has a different one.
     private var keepsAuthority = true
     /// The generation of the CA for private names; empty until the first rotation.
     private var generation = ""
@@ -61,16 +62,16 @@ actor SharedCertificates {
 
     // MARK: Storage
 
-    /// Makes Caddy's storage and the store the same.
+    /// Synchronizes Caddy's storage with the store, in both directions.
     ///
-    /// - Returns: whether this node has another authority for private names than before: Caddy must be started again.
-    func synchronize(only kind: SharedPlace.Kind? = nil) async -> Bool {
+    /// - Returns: Whether the CA for private names has changed, in which case Caddy must restart.
+    func synchronize(only kind: SharedStoragePath.Kind? = nil) async -> Bool {
         await turn.withUncancelledLock(0) {
             do {
                 return try await self.synchronizeInTurn(only: kind)
             } catch {
                 self.logger.error(
-                    "cannot share the certificates of the proxy",
+                    "cannot share the proxy's certificates",
                     metadata: ["reason": "\(Cause(of: error).message)"]
                 )
                 return false
@@ -78,16 +79,17 @@ actor SharedCertificates {
         }
     }
 
-    nonisolated var added: AddedCertificates { AddedCertificates(storage: storage) }
+    nonisolated var added: UploadedCertificates { UploadedCertificates(storage: storage) }
 
-    /// Gives all nodes a person's certificate.
+    /// Shares an uploaded certificate with all nodes.
     ///
     /// - Parameter text: the chain and its key, in PEM; nil deletes it.
     func setAdded(_ text: String?, for host: String) async throws {
         guard await !keys().isEmpty else {
             throw DiskError(
                 .failedPrecondition,
-                "this cluster has no gossip key to encrypt a private key with; name the files in the app file instead"
+                "cannot encrypt the private key: the cluster has no gossip key; "
+                    + "set the file paths in the app file instead"
             )
         }
         try await turn.withUncancelledLock(0) {
@@ -96,15 +98,16 @@ actor SharedCertificates {
         }
     }
 
-    /// - Parameter kind: nil is all.
-    private func synchronizeInTurn(only kind: SharedPlace.Kind?) async throws -> Bool {
+    /// - Parameter kind: The kind of files to synchronize; nil for all.
+    private func synchronizeInTurn(only kind: SharedStoragePath.Kind?) async throws -> Bool {
         let keys = await keys().map { $0.derived(for: "proxy storage") }
         guard let key = keys.first else { return false }
         if keys != knownKeys { (knownKeys, known) = (keys, [:]) }
         var hasNewAuthority = try kind == nil && discardReplacedAuthority()
         var here = storage.written().filter { $0.key.kind == kind ?? $0.key.kind }
         let shared = readShared(keys).filter { $0.key.kind == kind ?? $0.key.kind }
-        // The kernel dates files in steps of some milliseconds. Of two authorities of the same age, that of the store stays.
+        // File timestamps have a resolution of a few milliseconds. If two CAs have the same timestamp, keep the one in
+        // the store.
         for (place, date) in here where place.kind == .authority && shared[place] == date {
             if storage.read(place) != files(of: place, keys) { here[place] = date + 1 }
         }
@@ -145,28 +148,28 @@ actor SharedCertificates {
     }
 
     /// The associated data of a stored entry. With the generation in it, a replaced CA cannot be read back from the store.
-    private func label(of place: SharedPlace) -> [UInt8] {
+    private func label(of place: SharedStoragePath) -> [UInt8] {
         Array((place.path + (place.kind == .authority ? generation : "")).utf8)
     }
 
-    private func readShared(_ keys: [GossipKey]) -> [SharedPlace: Int64] {
-        var shared: [SharedPlace: Int64] = [:]
+    private func readShared(_ keys: [GossipKey]) -> [SharedStoragePath: Int64] {
+        var shared: [SharedStoragePath: Int64] = [:]
         for entry in store.entries(in: Tables.proxyFiles) {
-            guard let place = Tables.proxyFiles.key(of: entry).flatMap(SharedPlace.init) else { continue }
+            guard let place = Tables.proxyFiles.key(of: entry).flatMap(SharedStoragePath.init) else { continue }
             if known[place]?.stamp != entry.stamp { known[place] = (entry.stamp, files(of: place, keys)?.written) }
             shared[place] = known[place]?.written
         }
         return shared
     }
 
-    private func seal(_ files: SharedFiles, _ place: SharedPlace, _ key: GossipKey) throws -> [UInt8] {
+    private func seal(_ files: SharedFiles, _ place: SharedStoragePath, _ key: GossipKey) throws -> [UInt8] {
         var random = SystemRandomNumberGenerator()
         let nonce = SealedBlock.Nonce(using: &random)
         return try SealedBlock.seal(files.encoded, key: key, nonce: nonce, authenticating: label(of: place))
     }
 
-    /// - Returns: nil where no key fits.
-    private func files(of place: SharedPlace, _ keys: [GossipKey]) -> SharedFiles? {
+    /// - Returns: nil if no key can decrypt the entry.
+    private func files(of place: SharedStoragePath, _ keys: [GossipKey]) -> SharedFiles? {
         guard let value = store.get(place.path, from: Tables.proxyFiles) else { return nil }
         let label = label(of: place)
         return (try? SealedBlock.open(value[...], keys: keys, authenticating: label)).flatMap { SharedFiles($0) }
@@ -174,7 +177,7 @@ actor SharedCertificates {
 
     // MARK: Orders
 
-    /// Lets the other nodes know whether this one can order certificates, and answer for the orders of others.
+    /// Tells the other nodes whether this node can order certificates and answer their ACME challenges.
     func announce(_ readiness: ProxyReadiness?) async {
         // The next pass tries again.
         try? await store.update(store.node, in: Tables.nodeProxy, to: readiness)
@@ -185,21 +188,21 @@ actor SharedCertificates {
         await nodes().filter { store.contains($0, in: Tables.nodeProxy) }
     }
 
-    /// The authority may ask any node. When an app is new, their proxies start at the same time, and one that does not accept
-    /// connections yet would cost the order.
+    /// Whether no node's proxy is still starting. The CA may send its challenge to any node, so a proxy that is not
+    /// accepting connections yet could fail the order.
     private func othersRun() async -> Bool {
         await nodes().allSatisfy { store.get($0, from: Tables.nodeProxy) != .starting }
     }
 
-    /// How long an order waits for them.
+    /// The maximum time that an order waits for other nodes' proxies to start.
     private static let othersLimit = Duration.seconds(10)
 
-    /// How long the first proxies of a cluster wait for the authority of one of them.
+    /// How long the first proxies in a cluster wait for one of them to create the CA for private names.
     private static let authorityLimit = Duration.seconds(10)
 
-    /// Takes what the other nodes have, before Caddy starts. In a new cluster one node makes the authority for private names.
+    /// Fetches the shared files before Caddy starts. In a new cluster, one node creates the CA for private names.
     func prepare() async {
-        // An order that was under way ended with the former process.
+        // Any order in progress was lost when the previous Caddy process exited.
         retry()
         _ = await synchronize()
         guard !(await keys().isEmpty) else { return }
@@ -215,8 +218,8 @@ actor SharedCertificates {
     /// Lets one node order the certificate of each host.
     ///
     /// - Parameters:
-    ///   - hosts: the public ones with HTTPS.
-    ///   - authority: the name of the public authority in the storage.
+    ///   - hosts: The public host names that use HTTPS.
+    ///   - authority: The public CA's directory name in the storage.
     func plan(_ hosts: Set<String>, authority: String) async {
         guard !(await keys().isEmpty) else { return }
         let nodes = hosts.isEmpty ? [] : await ableNodes()
@@ -224,7 +227,7 @@ actor SharedCertificates {
         let needy = hosts.filter { now >= renewal(of: $0, authority) }
         let plan = orders.plan(needy, nodes: nodes, own: store.node, now: now)
         due = due.union(plan.orders).intersection(needy)
-        // Also a client that asks for the host makes Caddy order.
+        // A client's request for the host name also triggers an order.
         let waits = await mayOrder() ? plan.waits : plan.waits.union(due)
         for host in locked.subtracting(waits) { storage.unlock(host) }
         for host in waits { storage.lock(host, now: now) }
@@ -241,17 +244,17 @@ actor SharedCertificates {
         return since.duration(to: clock.now) >= Self.othersLimit
     }
 
-    /// The time between two orders. Caddy refuses a client that comes in the same moment as the one before: "on-demand rate limit
-    /// exceeded", though there is no limit.
+    /// The delay between two orders. Caddy rejects simultaneous ones with "on-demand rate limit exceeded", even though
+    /// no limit is configured.
     private static let orderInterval = Duration.milliseconds(100)
 
-    /// Has Caddy order what this node has to order: it does so when a client asks for the host.
+    /// Triggers this node's orders by connecting to Caddy as a TLS client for each host name.
     ///
-    /// - Parameter port: where Caddy takes HTTPS.
+    /// - Parameter port: Caddy's HTTPS port.
     func order(port: UInt16) async {
         for host in due where !locked.contains(host) {
             if let hello = try? ClientHello.bytes(for: host) {
-                // It may not accept connections yet.
+                // Caddy may not be accepting connections yet.
                 guard LoopbackSocket.send(hello, toPort: port) else { continue }
             }
             due.remove(host)
@@ -259,15 +262,16 @@ actor SharedCertificates {
         }
     }
 
-    /// Orders again what failed before, and accepts the authority of the other nodes.
+    /// Retries failed orders, and allows this node's CA to be replaced by the shared one.
     func retry() {
         orders.reset()
         keepsAuthority = false
     }
 
-    /// From when on Caddy orders a certificate for a host, in seconds since 1970.
+    /// Returns the time after which Caddy orders a certificate for a host name, in seconds since 1970.
     private func renewal(of host: String, _ authority: String) -> Int64 {
-        guard let place = SharedPlace("certificates/\(authority)/\(host)"), let written = storage.date(of: place) else {
+        guard let place = SharedStoragePath("certificates/\(authority)/\(host)"), let written = storage.date(of: place)
+        else {
             return 0
         }
         if let known = renewals[host], known.written == written { return known.date }
@@ -278,6 +282,7 @@ actor SharedCertificates {
 }
 
 extension CertificateFile {
-    /// When its last third begins, in which Caddy orders the next one; a minute before, so that the node that orders is known.
+    /// One minute before the last third of the lifetime, when Caddy renews the certificate. The minute leaves time to
+    /// elect a node.
     fileprivate var renewal: Int64 { expiry - (expiry - start) / 3 - 60 }
 }

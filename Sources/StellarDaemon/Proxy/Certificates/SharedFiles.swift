@@ -1,35 +1,37 @@
 import StellarState
 
-/// Files of Caddy's storage that all nodes have. Only together are they of use, so they are one value of the store.
+/// A set of files from Caddy's storage that all nodes share. They are only useful together, so they are stored as one
+/// value.
 struct SharedFiles: StoredValue {
-    /// When the last of them was written, in nanoseconds since 1970.
+    /// The latest modification time, in nanoseconds since 1970.
     var written: Int64
-    /// Their texts, by name.
+    /// The file contents, keyed by file name.
     var texts: [String: String]
 }
 
-/// Where such files are below Caddy's storage, as CertMagic names its folders, and so what they are.
-struct SharedPlace: Sendable, Hashable, Comparable {
+/// The location of a set of shared files in Caddy's storage. CertMagic's directory layout determines their kind.
+struct SharedStoragePath: Sendable, Hashable, Comparable {
     enum Kind: Sendable, Hashable {
-        /// The root certificate of the authority for names that nobody can register, with its key.
+        /// The root certificate and key of the CA for private names.
         case authority
-        /// The account with a public authority (RFC 8555, section 7.1.2).
+        /// The account with a public CA (RFC 8555, section 7.1.2).
         case account
-        /// What a public authority requests from a host (section 8.3).
+        /// An HTTP challenge from a public CA (RFC 8555, section 8.3).
         case challenge
-        /// Of a host, from a public authority, with its key.
+        /// A certificate from a public CA, with its key.
         case certificate
-        /// Of a host, from a person, with its key (``AddedCertificates``).
+        /// An uploaded certificate, with its key (``UploadedCertificates``).
         case added
     }
 
     let kind: Kind
-    /// `certificates/acme-v02.api.letsencrypt.org-directory/www.example.org`: the key in the store.
+    /// The relative path, which is also the store key:
+    /// `certificates/acme-v02.api.letsencrypt.org-directory/www.example.org`.
     let path: String
 
     static let authority = "pki/authorities/local"
 
-    /// - Returns: nil for what nodes do not share. No path leads out of the storage.
+    /// - Returns: nil if the path is not shared between nodes, or would escape the storage.
     init?(_ path: String) {
         let parts = path.split(separator: "/", omittingEmptySubsequences: false)
         guard parts.allSatisfy(Self.isName) else { return nil }
@@ -37,7 +39,7 @@ struct SharedPlace: Sendable, Hashable, Comparable {
         case ("pki", 3) where path == Self.authority: kind = .authority
         case ("acme", 4) where parts[2] == "users": kind = .account
         case ("acme", 4) where parts[2] == "challenge_tokens": kind = .challenge
-        // Each node signs those of the common authority itself.
+        // Certificates from the private CA are not shared, because each node signs its own.
         case ("certificates", 3) where parts[1] != "local": kind = .certificate
         case ("added", 2): kind = .added
         default: return nil
@@ -45,14 +47,15 @@ struct SharedPlace: Sendable, Hashable, Comparable {
         self.path = path
     }
 
-    /// Whether it is the name of a file, which is not hidden.
+    /// Whether `part` is a valid file name that is not hidden.
     static func isName(_ part: some StringProtocol) -> Bool {
         !part.isEmpty && !part.hasPrefix(".") && part.utf8.count <= 255 && !part.utf8.contains { $0 == 0 || $0 == 0x2f }
     }
 
     static func < (left: Self, right: Self) -> Bool { left.path < right.path }
 
-    /// Nanoseconds after which nobody needs the files; nil for ever. No public certificate is valid for longer than 398 days.
+    /// The number of nanoseconds until the files expire; nil if they never do. Public certificates are valid for at
+    /// most 398 days.
     private var lifetime: Int64? {
         switch kind {
         case .authority, .account, .added: nil
@@ -65,8 +68,8 @@ struct SharedPlace: Sendable, Hashable, Comparable {
         lifetime.map { now.subtractingReportingOverflow(written).partialValue > $0 } ?? false
     }
 
-    /// Whether files written at `first` take the place of those written at `second`. People trust an authority, and know an
-    /// account: there the older ones stay.
+    /// Whether files written at `first` replace files written at `second`. For a CA or an account the older files win,
+    /// because users already rely on them.
     func prefers(_ first: Int64, to second: Int64) -> Bool {
         switch kind {
         case .authority, .account: first < second
@@ -75,29 +78,30 @@ struct SharedPlace: Sendable, Hashable, Comparable {
     }
 }
 
-/// What makes Caddy's storage and the store the same.
+/// One step in synchronizing Caddy's storage with the store.
 enum SharingStep: Sendable, Hashable {
-    /// Give the files of this node to all.
-    case share(SharedPlace)
-    /// Take those of the store.
-    case take(SharedPlace)
-    /// Remove those of the store: nobody needs them any more.
-    case forget(SharedPlace)
-    /// Remove those of this node.
-    case remove(SharedPlace)
+    /// Copy this node's files to the store.
+    case share(SharedStoragePath)
+    /// Copy the files from the store to this node.
+    case take(SharedStoragePath)
+    /// Delete expired files from the store.
+    case forget(SharedStoragePath)
+    /// Delete the files from this node.
+    case remove(SharedStoragePath)
 
     private static let day: Int64 = 86400 * 1_000_000_000
 
-    /// Compares when the files of each place were written, here and in the store. What a clock dated into the future counts as
-    /// old: otherwise no renewed certificate would take its place.
+    /// Returns the steps to take, by comparing local and stored modification times. A time in the future is treated as
+    /// old, because otherwise no renewed certificate could replace that file.
     ///
     /// - Parameter now: nanoseconds since 1970.
-    static func steps(here: [SharedPlace: Int64], shared: [SharedPlace: Int64], now: Int64) -> [SharingStep] {
+    static func steps(here: [SharedStoragePath: Int64], shared: [SharedStoragePath: Int64], now: Int64) -> [SharingStep]
+    {
         func date(_ written: Int64) -> Int64 { written > now + day ? now - 300 * day : written }
         return Set(here.keys).union(shared.keys).sorted().flatMap { place -> [SharingStep] in
             let (own, common) = (here[place].map(date), shared[place].map(date))
             if [own, common].compactMap({ $0 }).allSatisfy({ place.isExpired($0, now: now) }) {
-                // Caddy removes old certificates, but no challenge of another node.
+                // Caddy removes old certificates itself, but not other nodes' challenges.
                 let left: [SharingStep] = own != nil && place.kind == .challenge ? [.remove(place)] : []
                 return common == nil ? left : left + [.forget(place)]
             }

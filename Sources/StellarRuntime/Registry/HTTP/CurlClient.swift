@@ -27,10 +27,10 @@ package final class CurlClient: Sendable {
         throw HTTPFailure(.invalid, "cannot load libcurl: \(String(cString: reason))")
     }
 
-    /// Sends `request` and passes head and body to `read` as they arrive. When `read` returns or throws, or the task is
-    /// cancelled, the transfer ends too.
+    /// Sends `request` and passes the streaming response to `read`. The transfer ends when `read` returns or throws, or
+    /// the task is cancelled.
     ///
-    /// - Throws: ``HTTPFailure`` if there is no response, CancellationError, or what `read` throws.
+    /// - Throws: ``HTTPFailure`` if there is no response, `CancellationError`, or the error from `read`.
     package func withResponse<R>(
         _ request: HTTPRequest,
         _ read: (HTTPHead, HTTPTransfer) async throws -> R
@@ -70,7 +70,7 @@ package final class CurlClient: Sendable {
         idle.withLock { $0 = [] }
     }
 
-    /// Ends the threads; no request may be made afterwards.
+    /// Stops the threads. Do not send requests afterwards.
     package func shutdown() async {
         guard isStarted.withLock({ $0 }) else { return }
         await withCheckedContinuation { continuation in
@@ -79,7 +79,7 @@ package final class CurlClient: Sendable {
         closeIdleConnections()
     }
 
-    /// Starts the threads, with the first request: a daemon that never pulls has none.
+    /// Starts the threads on the first request, so that a daemon that never pulls has none.
     private func start() {
         isStarted.withLock { started in
             if !started { threads.start() }

@@ -4,13 +4,13 @@ import Glibc
 
 /// One libcurl "easy" handle: runs one transfer at a time, on any thread, and keeps its connections for the next one.
 final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread, one at a time; CurlClient ensures it
-    /// Once in the process, before the first handle (curl_global_init(3)).
+    /// Initializes libcurl once per process, before the first handle is created (curl_global_init(3)).
     private static let isReady = curl_global_init(Int(CURL_GLOBAL_DEFAULT)) == CURLE_OK
 
     private let handle: UnsafeMutableRawPointer
     private let reason: UnsafeMutablePointer<CChar>
 
-    /// Nil if libcurl has no memory.
+    /// Returns nil if libcurl cannot be initialized or is out of memory.
     init?() {
         guard Self.isReady, let handle = curl_easy_init() else { return nil }
         self.handle = handle
@@ -79,8 +79,8 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
         }
         if let address = check?.refused {
             let message =
-                "refusing to follow it to \(address), a loopback or link-local address; "
-                + "to allow that, name the registry as 'server' in its hosts.toml"
+                "refusing to connect to \(address), a loopback or link-local address; "
+                + "to allow that, set the registry as 'server' in its hosts.toml"
             return .failure(HTTPFailure(.localAddress, message))
         }
         return code == CURLE_OK ? .success(()) : .failure(failure(code))
@@ -125,7 +125,7 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
 
     /// One read of the socket. 64 KiB keeps the number of callbacks small and fits the second-level cache.
     private static let readSize = 64 << 10
-    /// A registry, its token server and the store behind its redirects.
+    /// One connection each for a registry, its token server and the blob store that it redirects to.
     private static let keptConnections = 3
 
     /// Sets the proxy. libcurl reads the usual variables, but not `HTTP_PROXY` in upper case, and would use a proxy for
@@ -143,7 +143,7 @@ final class CurlHandle: @unchecked Sendable {  // why: libcurl allows any thread
         set(CURLOPT_SSL_VERIFYPEER, tls.skipVerify ? 0 : 1)
         set(CURLOPT_SSL_VERIFYHOST, tls.skipVerify ? 0 : 2)
         if let authorities = tls.authorities {
-            // The system's authorities stay trusted: libcurl reads CAPATH in addition to the blob.
+            // The system's CAs stay trusted, because libcurl reads CAPATH in addition to the blob.
             _ = authorities.withUnsafeBytes { bytes in
                 CCurl_setBlob(handle, CURLOPT_CAINFO_BLOB, bytes.baseAddress, bytes.count)
             }

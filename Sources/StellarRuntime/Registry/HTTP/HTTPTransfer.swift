@@ -2,17 +2,17 @@ import Dispatch
 package import FoundationEssentials
 import Synchronization
 
-/// One exchange between the thread that receives it and the task that reads it.
+/// Passes an HTTP response from libcurl's thread to the task that reads it.
 ///
-/// The receiving thread has backpressure: it blocks while ``limit`` bytes are unread, the socket fills, and TCP slows
-/// the server down. So a layer of any size takes the same memory.
+/// For backpressure, the thread blocks while ``limit`` bytes are unread, so TCP slows the server down. Memory use is
+/// therefore independent of the layer's size.
 package final class HTTPTransfer: Sendable {
-    /// The most unread bytes. Two full chunks: one is passed on while the next one arrives.
+    /// The maximum number of unread bytes. With two chunks, one can be processed while the next arrives.
     static let limit = 512 << 10
     /// While the reader is busy, small reads are joined up to this size, so that a fast network gives few, large
     /// chunks.
     static let chunkSize = 256 << 10
-    /// The most bytes of a response's headers; servers themselves limit them to 8 to 64 KiB.
+    /// The maximum size of the response headers. Servers typically limit them to between 8 and 64 KiB.
     static let maximumHeaderBytes = 128 << 10
 
     fileprivate struct State {
@@ -100,7 +100,7 @@ package final class HTTPTransfer: Sendable {
         }
     }
 
-    /// Ends the exchange, with success or failure; the first call counts.
+    /// Finishes the transfer. Only the first call has an effect.
     func finish(_ outcome: Result<Void, any Error>) {
         let (reader, waits) = state.withLock { state -> (CheckedContinuation<Void, Never>?, Bool) in
             guard state.outcome == nil else { return (nil, false) }

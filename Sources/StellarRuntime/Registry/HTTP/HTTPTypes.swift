@@ -47,13 +47,13 @@ package struct HTTPHeader: Sendable, Hashable {
     }
 }
 
-/// The TLS settings of a connection: trusted authorities and the client's certificate.
+/// The TLS settings of a connection: trusted CAs and the client certificate.
 package struct TLSSettings: Sendable, Hashable {
     /// Certificate authorities trusted in addition to the system's, PEM; nil for the system's only.
     package var authorities: Data?
-    /// The file of the client's certificate, PEM.
+    /// The path of the client certificate, in PEM format.
     package var certificate: String?
-    /// The file of its key, if it is another one.
+    /// The path of the client's key, if it is in a separate file.
     package var key: String?
     package var skipVerify: Bool
 
@@ -65,15 +65,15 @@ package struct TLSSettings: Sendable, Hashable {
     }
 }
 
-/// The time limits of an exchange.
+/// The timeouts of a request.
 package struct HTTPTimeouts: Sendable, Hashable {
-    /// To connect, TLS included. containerd waits 30 s too.
+    /// The connect timeout, including the TLS handshake. The default matches containerd's.
     package var connect: Duration = .seconds(30)
     /// A transfer below ``lowSpeed`` for this long has stalled.
     package var stall: Duration = .seconds(30)
     /// Bytes per second below which a transfer counts as stalled: low enough for a slow network.
     package var lowSpeed = 16
-    /// For the whole exchange; nil for none, as a layer may take hours.
+    /// The timeout for the whole request. Nil by default, because a layer may take hours.
     package var total: Duration?
 
     package init() {}
@@ -115,7 +115,7 @@ package struct HTTPHead: Sendable, Hashable {
 /// Why an exchange failed. An error status of the server is not a failure.
 package struct HTTPFailure: Error, Sendable, Hashable, CustomStringConvertible {
     package enum Kind: Sendable, Hashable {
-        /// The host's name has no address.
+        /// The host name could not be resolved.
         case unresolved
         /// No listener, or no route.
         case unreachable

@@ -15,7 +15,7 @@ package struct URLParts: Sendable, Hashable {
         self.init(text, relativeTo: nil)
     }
 
-    /// Resolves `location`, of a response of `base` (RFC 3986, section 5).
+    /// Resolves `location` against the URL `base` (RFC 3986, section 5).
     package init?(_ location: String, relativeTo base: String?) {
         guard let handle = curl_url() else { return nil }
         defer { curl_url_cleanup(handle) }
@@ -38,7 +38,7 @@ package struct URLParts: Sendable, Hashable {
         self.text = text
     }
 
-    /// Whether both URLs have the same server: secrets of one server are not sent to another.
+    /// Whether both URLs have the same scheme, host and port. Credentials are never sent across origins.
     package func isSameOrigin(as other: URLParts) -> Bool {
         scheme == other.scheme && host == other.host && port == other.port
     }

@@ -1,0 +1,200 @@
+/// Networking, endpoints and published ports.
+extension AppSchema {
+    static let network = JSONSchema.anyOf(.boolean, .words(["host"])).described(
+        """
+        With `false`, the containers have only a loopback interface, and cannot have endpoints or ports.
+
+        With `host`, they use their node's interfaces and ports. This needs the `admin` role, and has these effects:
+
+        - A node runs at most one replica, and an update stops the old replica first.
+        - DNS names, health checks and endpoints work if the process listens on 0.0.0.0 and the host's firewall allows \
+        the port.
+        - Its connections come from the node, so an `isolated` service on another node accepts them only on its \
+        endpoints and ports.
+        - The service cannot have published `ports`, `isolated`, `userns: auto` or `net.*` sysctls.
+        - Stellar's nameserver uses port 53 on the bridge's address, so a DNS server must listen on specific other \
+        addresses.
+        """
+    )
+
+    static let shortEndpoint = JSONSchema.string(matching: "^[^:/]+(/[^:]*)?:[0-9]+/https?$").described(
+        """
+        The short form is `HOST[/PATH]:PORT/https` or `HOST[/PATH]:PORT/http`, such as `shop.example.com:8080/https`. \
+        The port is the one in the container. It creates an endpoint whose `service` and `protocol` are `http`, and \
+        `https` also sets `tls: true`.
+        """
+    )
+
+    static let endpoint = JSONSchema.object(
+        required: ["service", "port"],
+        [
+            (
+                "service",
+                name.described(
+                    "The first label of the SRV name: a DNS label of up to \(Name.maximumLength - 1) characters."
+                )
+            ),
+            (
+                "protocol",
+                .anyOf(.words(of: Endpoint.Kind.self), .integer(1...3)).described(
+                    """
+                    The protocol. The numbers are those of the API: 1 is `tcp`, 2 is `udp` and 3 is `http`. Files of \
+                    the original Stellar numbered them from 0. Default: `http` if `host` is set, otherwise `tcp`.
+                    """
+                )
+            ),
+            (
+                "host",
+                .string.described(
+                    """
+                    The host name that the proxy serves. Required for `http`. It can start with `*.` and contain \
+                    non-ASCII letters. A host name belongs to one app.
+                    """
+                )
+            ),
+            ("port", portNumber.described("The port in the container.")),
+            ("config", http.described("The proxy's settings, for `http` endpoints.")),
+        ]
+    )
+    .described(
+        """
+        Each endpoint is announced as the SRV record `_NAME._PROTOCOL.APP.SERVICE.stellar`, in which `NAME` is its \
+        `service` field.
+        """
+    )
+
+    static let http = JSONSchema.object([
+        (
+            "path",
+            .string.described(
+                """
+                The path prefix to serve, such as `/api`. Other endpoints can serve the rest of the host. Default: all \
+                paths.
+                """
+            )
+        ),
+        ("strip_path", .boolean.described("If true, `path` is removed from requests before they reach a replica.")),
+        (
+            "tls",
+            .anyOf(.boolean, .words(["internal"]), certificate).described(
+                """
+                If true, the proxy obtains a certificate, serves HTTPS and redirects HTTP. `internal` uses the \
+                cluster's own CA, and an object names your own certificate files. Default: `false`.
+                """
+            )
+        ),
+        (
+            "policy",
+            .words(of: Endpoint.HTTP.Policy.self).described(
+                """
+                The load balancing policy. `least_conn` picks the replica with the fewest requests. `ip_hash` and \
+                `uri_hash` pick the same replica for each client or path. Those two and `round_robin` work only with \
+                up to 24 replicas. Default: `random`.
+                """
+            )
+        ),
+        (
+            "upstream",
+            .words(of: Endpoint.HTTP.Upstream.self).described(
+                "The protocol that the replicas speak. `h2c` is HTTP/2 without TLS, as used by gRPC. Default: `http`."
+            )
+        ),
+        ("insecure_skip_verify", .boolean.described("If true, the certificates of `https` replicas are not verified.")),
+        (
+            "timeouts",
+            .duration.described(
+                """
+                How long to wait for a replica's response headers before responding with 504, \
+                \(text(AppDecoder.proxyTimeouts)). Default: no timeout.
+                """
+            )
+        ),
+        (
+            "proxy_try_duration",
+            .duration.described(
+                """
+                How long to keep trying to connect to a replica for one request, up to \
+                \(text(AppDecoder.proxyTimeouts.upperBound)). Default: `5s`.
+                """
+            )
+        ),
+        (
+            "proxy_fail_timeout",
+            .duration.described(
+                """
+                How long to avoid a replica after it fails, up to \(text(AppDecoder.proxyTimeouts.upperBound)). Caddy \
+                2.6 remembers failures only while requests to the host overlap, so prefer a `health_check`.
+                """
+            )
+        ),
+        (
+            "limits",
+            .string.described(
+                "The maximum size of a request body, such as `10MB`. Larger requests get 413. Default: no limit."
+            )
+        ),
+        ("proxy_upstream_headers", .stringMap.described("Headers to set in requests to replicas.")),
+        ("headers", .stringMap.described("Headers to set in responses.")),
+        (
+            "basic_auth",
+            .stringMap.described(
+                "Requires HTTP basic authentication. Maps each user name to a bcrypt hash from `caddy hash-password`."
+            )
+        ),
+        ("compress", .boolean.described("If true, responses are compressed with zstd or gzip.")),
+        (
+            "caddy",
+            .strings.described(
+                "Caddyfile directives that run before a request reaches a replica, such as `redir /old /new`."
+            )
+        ),
+    ])
+    .described(
+        """
+        Endpoints with the same host and path must have the same settings. `caddy`, certificate files, and headers \
+        that contain `{file.PATH}` or `{env.NAME}` need the `admin` role.
+        """
+    )
+
+    static let certificate = JSONSchema.object(
+        required: ["certificate", "key"],
+        [
+            ("certificate", absolutePath.described("The path of the PEM certificate chain, on every node.")),
+            ("key", absolutePath.described("The path of its private key, on every node.")),
+        ]
+    )
+
+    static let port = JSONSchema.object(
+        required: ["port"],
+        [
+            ("port", .string.described("The port mapping, in the short form.")),
+            (
+                "mode",
+                .words(of: PublishedPort.Mode.self).described(
+                    """
+                    With `mesh`, every node opens the port and forwards to all replicas. With `host`, each node that \
+                    runs a replica forwards to its own replicas, which see the client's IP address. Default: `host` if \
+                    the service is global or sets `node`, otherwise `mesh`.
+                    """
+                )
+            ),
+        ]
+    )
+    .described(
+        """
+        The short form is `[ADDRESS:]NODE-PORTS:CONTAINER-PORTS[/PROTOCOL]`:
+
+        - `8080:80` forwards port 8080 on the nodes to port 80 of the replicas.
+        - `127.0.0.1:5432:5432` listens on one IP address, `10.0.0.0/8:80:80` on the addresses in a subnet, and \
+        `eth1:80:80` on one network interface.
+        - `53:53/udp` uses UDP instead of TCP.
+        - `9000-9100:9000-9100` publishes a range. If the container's port numbers differ, the range can have up to \
+        \(PublishedPort.maximumMoved) ports.
+        - `3000`, `53/udp` and `7000-7005` publish nothing. They create an endpoint for each port, named like \
+        `tcp-3000` or `udp-53`.
+
+        A published port belongs to one service. You can publish TCP ports 80 and 443 only while no app has an HTTP \
+        endpoint, because the proxy then needs them on every node. A deploy that would cause this conflict is refused.
+        """
+    )
+}

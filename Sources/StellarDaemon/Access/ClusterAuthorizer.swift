@@ -1,0 +1,86 @@
+import Logging
+import StellarAPI
+import StellarCore
+import StellarRPC
+import StellarState
+import StellarSystem
+
+/// The authorizer of a secured cluster. A client with a cluster certificate may call the methods that ``MethodAccess``
+/// allows for its role. Root on this host may call all methods.
+///
+/// This is the only place that decides who may use the API, on both the TCP port and the Unix socket.
+struct ClusterAuthorizer: RPCAuthorizer {
+    /// The cluster's id.
+    var cluster: String
+    var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool
+    /// If nil, the certificate is checked on every call.
+    var acceptedNodes: AcceptedNodes?
+    /// Whether an address belongs to a container with root's rights. A gateway address never does, because any user on
+    /// that host can use it.
+    var isTrustedContainer: (@Sendable (IPv4Address) -> Bool)?
+    /// The host group whose members have the `admin` role, if any.
+    var admins: HostGroup?
+    var events: EventLog?
+    var logger: Logger
+
+    func authorize(_ caller: Caller, calling method: RPCMethod) throws {
+        guard case .role(let needed) = MethodAccess.needed(for: method) else { return }
+        guard let role = role(of: caller) else {
+            throw RPCError(
+                .unauthenticated,
+                "you are not logged in to this cluster. Run sctl as root on one of its nodes, or run sctl login with a "
+                    + "login file from: sctl cluster access grant NAME --role ROLE"
+            )
+        }
+        guard role.includes(needed) else {
+            let advice =
+                needed == .node
+                ? "Only nodes have that role."
+                : "An admin can create such a login with: sctl cluster access grant NAME --role \(needed.rawValue)"
+            let service = method.service.split(separator: ".").last ?? ""
+            throw RPCError(
+                .permissionDenied,
+                "your role (\(role.rawValue)) does not allow this; it requires the \(needed.rawValue) role. "
+                    + "\(advice) (API method: \(service)/\(method.name))"
+            )
+        }
+    }
+
+    func ended(_ call: RPCServerCall, after duration: Duration, _ error: RPCError?) {
+        CallLog(logger: logger, events: events).ended(call, duration, error)
+    }
+
+    /// Returns the caller's role, or nil for an unauthenticated client.
+    func role(of caller: Caller) -> AccessRole? {
+        if case .unix = caller { return caller.identity?.role ?? (caller.user == 0 ? .node : .admin) }
+        if case .bearer = caller { return caller.identity?.role }
+        if let role = certifiedRole(of: caller) { return role }
+        guard let ends = caller.ends else { return nil }
+        if let host = HostPort(ends.client).flatMap({ IPv4Address($0.host) }), isTrustedContainer?(host) == true {
+            return .node
+        }
+        // If the kernel cannot identify the connection's owner, root can still use the Unix socket.
+        guard let user = ends.user else { return nil }
+        if user == 0 { return .node }
+        return admins?.contains(user: user) ?? false ? .admin : nil
+    }
+
+    private func certifiedRole(of caller: Caller) -> AccessRole? {
+        func check() -> AccessRole? {
+            guard let certificate = caller.certificate, let owner = caller.identity, owner.cluster == cluster else {
+                return nil
+            }
+            return isRevoked(owner, certificate) ? nil : owner.role
+        }
+        guard let acceptedNodes, let fingerprint = caller.certificate?.fingerprint else { return check() }
+        return acceptedNodes.role(of: fingerprint, check: check)
+    }
+}
+
+extension ClusterAuthorizer {
+    /// Creates an authorizer for callers whose identity is already verified: the sockets of apps, and the HTTP gateway. Their
+    /// roles apply in an open cluster too.
+    init(rolesOnlyWith events: EventLog, logger: Logger) {
+        self.init(cluster: "", isRevoked: { _, _ in false }, events: events, logger: logger)
+    }
+}

@@ -1,0 +1,35 @@
+import FoundationEssentials
+import StellarCore
+import Testing
+
+@testable import StellarRuntime
+
+struct RegistryAuthenticatorTests {
+    @Test func passwordIsNotSentToPlainHTTPTokenServer() throws {
+        let (plain, encrypted) = (try #require(URLParts("http://auth.example/token")), "https://registry.example/v2/")
+        let password = Credentials.basic(user: "user", password: "password")
+        #expect(RegistryAuthenticator.secrets(password, for: plain, of: encrypted) == .none)
+        #expect(RegistryAuthenticator.secrets(password, for: plain, of: "http://registry.example/v2/") == password)
+        let server = try #require(URLParts("https://auth.example/token"))
+        #expect(RegistryAuthenticator.secrets(password, for: server, of: encrypted) == password)
+    }
+
+    /// An HTTPS registry can redirect anywhere, including to a host for which the node has a password.
+    @Test(arguments: [false, true]) func aRedirectOutOfEncryptionGetsNoPassword(_ isUnprotected: Bool) async throws {
+        let config = Data(#"{"auths":{"other.example:5000":{"auth":"dTpw"}}}"#.utf8)
+        let authority = RegistryAuthenticator(
+            reference: try ImageReference.parse("registry.example/a"),
+            configs: [try DockerConfig(parsing: config, file: "config.json")],
+            lookedIn: ["config.json"],
+            environment: [:],
+            http: CurlClient()
+        )
+        var place = RegistryEndpoint(base: "http://other.example:5000", capabilities: [], namespace: "registry.example")
+        place.isUnprotected = isUnprotected
+        let (challenges, request) = (AuthChallenge.parse("Basic realm=\"r\""), HTTPRequest(.get, place.base))
+        let isRenewed = try await authority.renew(challenges, from: place, refused: nil, template: request)
+        #expect(isRenewed == !isUnprotected)
+        #expect(await authority.header(for: place) == (isUnprotected ? nil : "Basic dTpw"))
+        #expect(await authority.explanation(for: place).contains("password was not sent") == isUnprotected)
+    }
+}
