@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# access.sh [NODES [SECONDS]]: what the security of a cluster costs. Two clusters of NODES (3) run beside each other, a secured
-# and an open one; the figures are ratios of the two. CPU is that of the idle daemons in SECONDS (60).
+# access.sh [NODES [SECONDS]]: measures the cost of cluster security by comparing a secured and an insecure cluster of
+# NODES (3) nodes. Idle CPU time is measured for SECONDS (60).
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

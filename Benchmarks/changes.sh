@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# changes.sh [SECONDS [DEATHS]]: measures what clients of the proxy see on two hosts of the lab while an app is scaled, restarted and
-# replaced without a pause (60 seconds), and how long names and proxies lead to a replica that was killed (50 times).
+# changes.sh [SECONDS [DEATHS]]: measures failed requests and latency through the proxy on two nodes while an app is
+# continuously scaled, restarted and redeployed for SECONDS (60). Then kills a replica DEATHS (50) times, and measures
+# how long DNS and the proxies still send traffic to it.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

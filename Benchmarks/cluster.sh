@@ -5,6 +5,8 @@
 #               on the same containerds (ROUNDS=5)
 #   a number    a cluster of that many nodes without containerd: how long lists take, how fast writes spread, and memory, CPU
 #               and traffic at rest (SECONDS_AT_REST=60)
+#   NODES:APPS[,APPS...]:REPLICAS
+#               the cost of a workload, such as 10:0,20,100:5 for 0, 20 and then 100 apps of five replicas on ten nodes
 #
 # Without a PART: apps, 3, 30 and 100. STELLAR_LAB: a built stellar-lab.
 set -euo pipefail
@@ -131,11 +133,20 @@ size() {
     lab_down
 }
 
+# load NODES APPS[,APPS...] REPLICAS
+load() {
+    local apps
+    lab_up --nodes "$1" --containerd shared
+    for apps in ${2//,/ }; do measure load "$directory" "${prefix}hub" "$bin/sctl" "$apps" "$3"; done
+    lab_down
+}
+
 [ $# -gt 0 ] || set -- apps 3 30 100
 for part in "$@"; do
     case $part in
         apps) apps ;;
+        *:*:*) load ${part//:/ } ;;
         [0-9]*) size "$part" ;;
-        *) fail "unknown part '$part'; a part is apps, or a number of nodes" ;;
+        *) fail "unknown part '$part'; see --help" ;;
     esac
 done

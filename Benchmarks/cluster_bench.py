@@ -3,6 +3,7 @@
     cluster_bench.py lists DIRECTORY SCTL            `cluster nodes` and `apps list`, with all nodes alive and with one dead
     cluster_bench.py writes DIRECTORY PROTOS COUNT   single writes, until 99 % of the nodes and all have them; then 1,000/s for 30 s
     cluster_bench.py rest DIRECTORY HUB SECONDS      CPU and memory of all daemons, and the bytes between them
+    cluster_bench.py load DIRECTORY HUB SCTL APPS REPLICAS   adds apps until there are APPS, then measures commands and idle cost
 """
 
 import sys
@@ -106,7 +107,7 @@ def noticed(victim, all_nodes):
     def all_know():
         for log in list(logs):
             logs[log] += log.read()
-            if "node is dead" in logs[log]:
+            if "node is down" in logs[log]:
                 del logs[log]
                 log.close()
         return not logs
@@ -256,11 +257,48 @@ def rest(directory, hub, seconds):
          "gossip alone: see gossip.sh")
 
 
+# load
+
+
+def load(directory, hub, sctl, apps, replicas):
+    all_nodes = nodes(directory)
+    first = all_nodes[0]
+    wait("all are alive", lambda: run(sctl, first, "cluster", "nodes")[1].count(" alive ") == len(all_nodes))
+
+    def deploy(name, count):
+        service = {"name": "main", "image": "busybox", "replicas": count, "pull_policy": "missing",
+                   "process": {"args": ["sleep", "100000"]}, "stop_grace_period": "1ms"}
+        with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
+            json.dump({"name": name, "services": [service]}, file)
+            file.flush()
+            return run(sctl, first, "deploy", "-f", file.name)[0]
+
+    for number in range(len(run(sctl, first, "ls", "-o", "name")[1].split()), apps):
+        deploy("app%d" % number, replicas)
+    wait("all replicas run", lambda: run(sctl, first, "ps")[1].count(" running ") == apps * replicas)
+    print("%d nodes, %d apps, %d replicas" % (len(all_nodes), apps, apps * replicas))
+    for verb in "ls", "ps":
+        show("sctl " + verb, "%.0f ms" % statistics.median(run(sctl, first, verb)[0] for _ in range(11)))
+    times = []
+    for _ in range(5):
+        times.append(deploy("extra", 1))
+        run(sctl, first, "rm", "extra")
+    show("deploy of one more replica", "%.0f ms" % statistics.median(times))
+    with sqlite3.connect("file:%s/data/stellar.db?mode=ro" % first, uri=True) as database:
+        size = database.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size").fetchone()[0]
+    show("store on one node", "%.1f MB" % (size / 1e6))
+    # Idle connections between nodes close after a minute.
+    time.sleep(70)
+    rest(directory, hub, 30)
+
+
 if __name__ == "__main__":
     part, directory = sys.argv[1:3]
     if part == "lists":
         lists(directory, sys.argv[3])
     elif part == "writes":
         writes(directory, sys.argv[3], int(sys.argv[4]))
+    elif part == "load":
+        load(directory, sys.argv[3], sys.argv[4], int(sys.argv[5]), int(sys.argv[6]))
     else:
         rest(directory, sys.argv[3], float(sys.argv[4]))

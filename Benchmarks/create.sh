@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# create.sh [ROUNDS]: measures how long one networked container takes until its process runs, and ten at once (9 rounds):
-# `sctl apps create` beside the raw floor, which is the same steps by hand (network namespace, CNI bridge plugin with
-# host-local, `ctr run -d`). Both take turns, so that they see the same load of the machine.
+# create.sh [ROUNDS]: measures the time to start one networked container, and ten at once (9 rounds). Alternates between
+# `sctl apps create` and the same steps by hand: network namespace, CNI bridge plugin with host-local, `ctr run -d`.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

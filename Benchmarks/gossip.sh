@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # gossip.sh [NODES[,NODES...] [ROUNDS [IDLE_SECONDS [BUSY_SECONDS]]]]     (8,64,100 1 60 60)
 #
-# Measures clusters of real processes on this machine, of `gossip-node` (release, Swift's libraries linked in) and of Serf's
-# agent in turn: the same number of nodes, the same profile (lan), the same network namespace.
+# Compares clusters of `gossip-node` (release build) and Serf agents on this machine, with the same number of nodes, profile
+# (lan) and network namespace.
 #
 # Needs root (a network namespace, whose loopback counts the bytes) and serf. GOSSIP_NODE: a built gossip-node.
 set -euo pipefail

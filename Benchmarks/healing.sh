@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# healing.sh: measures on three hosts of the lab a rollout of nine replicas beside three creates of three, the CPU time of 100 health
-# checks a second, and the time until the replicas of a lost node run elsewhere.
+# healing.sh: measures, on three nodes, a rolling update of nine replicas against three creates of three, the CPU cost
+# of 100 health checks per second, and the time to reschedule the replicas of a failed node.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# idle.sh [SECONDS]: measures memory and CPU of an idle daemon (10 seconds), also with 50 containers that each print a line a
-# second, the size of the binaries, and how long `sctl` takes. Prints the project's limits for memory and CPU.
+# idle.sh [SECONDS]: measures a daemon's memory and CPU use for SECONDS (10), first idle and then with 50 containers
+# that each log a line per second. Also measures binary sizes and `sctl` run times.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

@@ -1,10 +1,8 @@
 #!/usr/bin/env bash
-# names.sh [ROUNDS [SECONDS]]: measures the nameserver beside unbound and dnsmasq with the same records, in turn (9 rounds of 2
-# seconds): queries for one name and for 1000 names, and for a name of another server that is in the cache; p99 at a
-# fixed rate; a change among 10,000 names.
-#
-# dnsperf asks over UDP from one thread. unbound has one thread, as dnsmasq has. A server that only echoes shows where dnsperf
-# itself is the limit.
+# names.sh [ROUNDS [SECONDS]]: compares the nameserver with unbound and dnsmasq (9 rounds of 2 seconds). Measures
+# queries for one name, 1,000 names and a cached upstream name, p99 latency at a fixed rate, and an update among 10,000
+# names.
+# dnsperf, unbound and dnsmasq each use one thread. An echo server shows the limit of dnsperf itself.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

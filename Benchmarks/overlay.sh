@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # overlay.sh [ROUNDS [SECONDS]]: measures TCP throughput from a container on one host to a container on another (5 rounds of 5
-# seconds), through the overlays `routes`, `vxlan` and `wireguard`, each in turn with the same network made by hand: static
+# seconds), through the overlays `routes`, `vxlan` and `wireguard`, each compared with the same network set up by hand: static
 # routes, or a VXLAN or WireGuard device between the two hosts.
 #
-# Hosts and containers are network namespaces on one bridge. The daemons run without containerd: the script makes all
+# Hosts and containers are network namespaces on one bridge. The daemons run without containerd: the script creates all
 # containers in the same way, so that only the route between the hosts differs.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# ports.sh [ROUNDS [SECONDS]]: measures TCP throughput to a container through a published port, beside a rule of `iptables` that
-# leads another port there, in turn (3 rounds of 5 seconds). The client is another host. Then the time until the
-# port is back after a flush of the firewall.
+# ports.sh [ROUNDS [SECONDS]]: compares TCP throughput from another host through a published port and through a plain
+# iptables rule (3 rounds of 5 seconds). Also measures how soon the port works again after a firewall flush.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# proxy.sh [ROUNDS [SECONDS]]: measures requests through the proxy of a node beside a bare Caddy with a fixed upstream, in turn (15
-# rounds of 2 seconds), both to the same server in a container's network.
+# proxy.sh [ROUNDS [SECONDS]]: compares a node's proxy with a bare Caddy that has the same server as a fixed upstream
+# (15 rounds of 2 seconds).
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# pull.sh [ROUNDS]: measures a pull of 100 MB in four layers from a registry on loopback (5 rounds): `sctl images pull` beside
-# `ctr images pull`, in turn, with the image and its content removed in between. And by how much the daemon's memory grows.
+# pull.sh [ROUNDS]: compares `sctl images pull` with `ctr images pull` for a 100 MB, four-layer image from a local
+# registry (5 rounds). Also measures the daemon's memory growth.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# rpc.sh [ROUNDS [CALLS]]: measures StellarRPC beside Python's grpcio (gRPC's C core), in one run and in turn: servers under
+# rpc.sh [ROUNDS [CALLS]]: compares StellarRPC with Python's grpcio (gRPC's C core): servers under
 # h2load, clients against each of the servers, and a stream of 1 GB with its memory (5 rounds of 20000 calls).
 #
 # Needs h2load (nghttp2-client) and python3-grpcio. RPC_BENCH: a built rpc-bench. Each line has our figure, grpcio's, and the

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# run.sh: runs all benchmarks (`make bench`). They measure the project's claims about speed and size beside a peer or the raw
-# floor, in the same run.
+# run.sh: runs all benchmarks (`make bench`). Results are recorded in Docs/Internals/Benchmarks.md.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

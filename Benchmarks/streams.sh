@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# streams.sh [ROUNDS [MEGABYTES]]: measures what people do inside of replicas, on two hosts of the lab: a command in a container
-# beside `ctr tasks exec` (ROUNDS times 10, 5), the time from a line of a container until `logs -f` has it, and the copy of a volume
-# of MEGABYTES (1000) to the other host beside `tar` over TCP with checksums.
+# streams.sh [ROUNDS [MEGABYTES]]: measures, on two nodes, `exec` against `ctr tasks exec` (5 rounds of 10), the latency
+# of `logs -f`, and copying a volume of MEGABYTES (1000) against `tar` over TCP with checksums.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
