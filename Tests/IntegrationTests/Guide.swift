@@ -68,7 +68,7 @@ struct GuideLab {
             let acme = try await Pebble(cluster, names: Dictionary(uniqueKeysWithValues: hosts.map { ($0, address) }))
             defer { acme.stop() }
             let table = "127.0.0.1 localhost\n" + hosts.map { "\(address) \($0)\n" }.joined()
-            for node in cluster.nodes { try node.useOwnHosts(table) }
+            try TemporaryDirectory.write(table.utf8, to: "\(cluster.directory)/hosts")
             try await cluster.form(["--proxy-acme-directory", acme.directory, "--proxy-acme-roots", acme.roots])
             try await cluster.haveRoutes()
             try await acme.saveIssuerRoot(to: "\(cluster.directory)/issuer.pem")
@@ -129,11 +129,12 @@ struct GuideLab {
             exec 2>&1 < /dev/null
             set -o pipefail
             trap 'kill $(jobs -p) 2> /dev/null' EXIT
-            mount --bind \(node.directory)/hosts /etc/hosts
+            mount --bind \(cluster.directory)/hosts /etc/hosts
             mkdir -p \(directory); cd \(directory)
             unset XDG_CONFIG_HOME http_proxy https_proxy HTTP_PROXY HTTPS_PROXY
             export HOME=\(home) STELLAR_ADDR=\(node.socket) PATH=$(dirname \(BuiltProduct.path("sctl"))):$PATH
             export CURL_CA_BUNDLE=\(cluster.directory)/issuer.pem
+            echo 'max-time = 60' > ~/.curlrc
             export STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot
             export CONTAINERS_STORAGE_CONF=~/storage.conf CONTAINERS_REGISTRIES_CONF=~/registries.conf
             printf '[storage]\\ndriver = "vfs"\\ngraphroot = "%s/graph"\\nrunroot = "%s/run"\\n' ~ ~ > ~/storage.conf

@@ -71,7 +71,7 @@ import Testing
             let (text, blocks) = try Self.read(Self.root + page)
             let inline = text.flatMap { $0.split(separator: "`") }.filter { $0.hasPrefix("sctl ") }
             let lines = blocks.flatMap { block in
-                block.filter { block[0] == "sh" || $0.hasPrefix("$") || $0.drop { $0 == " " }.hasPrefix("sctl ") }
+                block.filter { block[0] == "sh" || $0.prefixMatch(of: #/\$|\s{0,8}sctl\s/#) != nil }
             }
             for line in inline + lines where line.contains("sctl ") {
                 for command in line.matches(of: /(?:^\s*|[$>|;&] |\$\()sctl ([^|;&#<>()'"]*)/) {

@@ -13,7 +13,7 @@ import Testing
         let quoted = document.split(separator: "`", omittingEmptySubsequences: false).enumerated().filter {
             !$0.offset.isMultiple(of: 2)
         }
-        for (_, text) in quoted {
+        for (_, text) in quoted where !text.isEmpty {
             let parts = text.split(separator: ".", omittingEmptySubsequences: false).map(String.init)
             guard (1...2).contains(parts.count), parts.allSatisfy({ $0.allSatisfy { $0.isLetter || $0.isNumber } })
             else { continue }

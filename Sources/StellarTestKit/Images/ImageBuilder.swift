@@ -199,6 +199,8 @@ package struct ImageBuilder: Sendable {
             "os": .string(platform[0]), "architecture": .string(platform[1]),
             "config": .object(execution),
             "rootfs": ["type": "layers", "diff_ids": strings(diffIDs)],
+            // Optional in the OCI image specification, but Buildah cannot build on an image without it.
+            "history": .array(diffIDs.map { _ in ["created_by": "ImageBuilder"] }),
         ]
         if platform.count > 2 { configuration["variant"] = .string(platform[2]) }
         return .object(configuration)

@@ -83,7 +83,7 @@ struct ClusterQuarantineTests {
             let status = await dropped.sctl("-a", address, "cluster", "quarantine", "drop", "shop", "z/69e0")
             #expect(status == .unavailable)
             #expect(dropped.error.contains("d: skipped because the node is down"))
-            #expect(dropped.error.contains("shop, x dropped on 1 of 2 nodes only"))
+            #expect(dropped.error.contains("shop, x dropped on only 1 of 2 nodes"))
         }
     }
 

@@ -61,7 +61,7 @@ import Testing
             #expect(try await hold(.three(), seconds: 10, on: second).isEmpty)
             #expect(try await hold(.three(down: ["c"]), seconds: 120, on: second).isEmpty)
             // The node is still down when its alert is replaced by that of the partition.
-            #expect(try await hold(.three(down: ["b", "c"]), seconds: 120, on: second) == ["CRITICAL: a can reach"])
+            #expect(try await hold(.three(down: ["b", "c"]), seconds: 120, on: second) == ["CRITICAL: a can"])
             #expect(try await hold(.three(), seconds: 120, on: third) == ["RESOLVED (was: Node"])
             #expect(store.rows(in: Tables.sentAlerts).isEmpty)
         }

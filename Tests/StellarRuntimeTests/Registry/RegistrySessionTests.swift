@@ -320,7 +320,7 @@ struct RegistrySessionTests {
                     return error?.message ?? ""
                 }
                 let broken = try await refusal(#"{"credsStore": "broken"}"#)
-                #expect(broken.contains("'docker-credential-broken', which \(config) names, failed with status 1"))
+                #expect(broken.contains("'docker-credential-broken' (configured in \(config)) failed with status 1"))
                 #expect(broken.contains("\"the key is lost\""), "\(broken)")
                 let empty = try await refusal(#"{"credHelpers": {"\#(fake.host)": "empty"}}"#)
                 #expect(empty.contains("no credentials for \(fake.host)"), "\(empty)")
