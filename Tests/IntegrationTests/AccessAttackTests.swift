@@ -23,7 +23,7 @@ struct AccessAttackTests {
         let command = laptop.wrapper + environment + [BuiltProduct.path("sctl"), "events", "-f"]
         let process = try BackgroundProcess(command[0], Array(command.dropFirst()), log: "\(laptop.directory)/events")
         try await eventually("the call is open") {
-            try String(contentsOfFile: process.log, encoding: .utf8).contains("Access/Grant") ? true : nil
+            try String(contentsOfFile: process.log, encoding: .utf8).contains("granted access") ? true : nil
         }
         return process
     }
@@ -96,7 +96,7 @@ struct AccessAttackTests {
             // A node that has a join token does not create its own cluster.
             host.flags = ["--join", late]
             try host.launch()
-            try await eventually("it needs a peer") { host.logs("with --peer") ? true : nil }
+            try await eventually("it needs a peer") { host.logs("requires --peer") ? true : nil }
             host.kill()
             try await ask(["--node-name", node.name], until: "a live node named")
             for (mode, text) in [

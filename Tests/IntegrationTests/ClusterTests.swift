@@ -79,7 +79,7 @@ struct ClusterTests {
                 "\(table)"
             )
             #expect(try await first.sctl("cluster", "info").contains("Status:\tdead"))
-            #expect(first.logs(" warning ", "dead", "stellar.node=\(third.name)"))
+            #expect(first.logs(" warning ", "node is down", "stellar.node=\(third.name)"))
 
             // No --peer is needed, because the node has stored its peers.
             try await third.move(to: "10.77.0.33")

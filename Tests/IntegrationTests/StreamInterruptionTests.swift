@@ -79,7 +79,7 @@ struct StreamInterruptionTests {
             $sctl logs -f talk.main.0 > log & all=$!
             $sctl exec talk -- sh -c 'echo up; sleep 2; echo done' > command & all+=" $!"
             $sctl forward talk 0:80 > port & all+=" $!"
-            has 1 log; has up command; has leads port; kill -STOP $all; sleep 3
+            has 1 log; has up command; has forwards port; kill -STOP $all; sleep 3
             last=$($sctl logs -n 1 talk.main.0); kill -CONT $all; has "^$last$" log; has done command
             head -n $last log | cmp - <(seq $last) && echo whole
             curl -s http://127.0.0.1:$(sed 's/localhost:\([0-9]*\) .*/\1/' port)/big | wc -c

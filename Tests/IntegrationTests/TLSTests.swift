@@ -81,7 +81,7 @@ struct TLSTests {
             try await expect(host, certificates.trust, ["certificate", "--cert FILE --key FILE"], status: 8)
             let foreign = try await Certificates(host, name: "other")
             let fix = ["--tls-client-ca", "--cert", "--key"]
-            try await expect(host, certificates.trust + foreign.identity, ["authority"] + fix, status: 8)
+            try await expect(host, certificates.trust + foreign.identity, ["does not trust"] + fix, status: 8)
             let old = try await certificates.authority.issue("old", for: .client, expired: true)
             let identity = ["--cert", old.certificate, "--key", old.key]
             try await expect(host, certificates.trust + identity, ["expired"] + fix, status: 8)

@@ -52,7 +52,7 @@ public struct RequestCheck: RPCRequestCheck {
                 fields = try Self.fields(part.bytes, limit: Self.maximumFields - count)
             } catch {
                 let what = part.path.isEmpty ? "the request" : part.path
-                throw RPCError(.invalidArgument, "cannot decode \(what): \(error)")
+                throw RPCError(.invalidArgument, "\(what): invalid protobuf: \(error)")
             }
             count += fields.count
             guard count < Self.maximumFields else {
