@@ -267,7 +267,8 @@ def load(directory, hub, sctl, apps, replicas):
 
     def deploy(name, count):
         service = {"name": "main", "image": "busybox", "replicas": count, "pull_policy": "missing",
-                   "process": {"args": ["sleep", "100000"]}, "stop_grace_period": "1ms"}
+                   "process": {"args": ["sleep", "100000"]}, "stop_grace_period": "1ms",
+                   "update": {"min_healthy_time": "1ms"}}
         with tempfile.NamedTemporaryFile("w", suffix=".json") as file:
             json.dump({"name": name, "services": [service]}, file)
             file.flush()

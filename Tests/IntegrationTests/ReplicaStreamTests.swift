@@ -24,7 +24,7 @@ struct ReplicaStreamTests {
             try await ownContainers(first, second, image)
 
             let events = try await second.sctl("events", "talk").split(separator: "\n").map(String.init)
-            #expect(events.first?.hasSuffix("node-0  talk received command: create") == true, "\(events)")
+            #expect(events.first?.hasSuffix("node-0  talk received command: deploy") == true, "\(events)")
             for (id, node) in places {
                 #expect(events.contains { $0.contains("\(node.name)  \(id) is running at 172.16.") }, "\(events)")
             }
@@ -191,7 +191,7 @@ struct ReplicaStreamTests {
         // Forward a local port to a container on the other node.
         let served =
             "\(first.client) run -p 0:8000 --node \(second.name) \(image) -- httpd -f -p 8000 -h /etc 2> \(first.directory)/run & "
-            + "trap \"kill $!\" EXIT; until grep -q leads \(first.directory)/run; do sleep 0.1; done; "
+            + "trap \"kill $!\" EXIT; until grep -q forwards \(first.directory)/run; do sleep 0.1; done; "
             + "port=$(sed -n 's/localhost:\\([0-9]*\\) .*/\\1/p' \(first.directory)/run); "
             + "until curl -sf --max-time 20 http://127.0.0.1:$port/passwd; do sleep 0.1; done | grep -c ^root:"
         #expect(try await ChildProcess.check("bash", ["-c", served]) == "1\n")
@@ -207,7 +207,7 @@ struct ReplicaStreamTests {
     private func connections(_ node: Node, _ id: String) async throws {
         let command =
             "\(node.client) forward \(id) 0:8080 > \(node.directory)/port & trap \"kill $!\" EXIT; "
-            + "until grep -q leads \(node.directory)/port; do sleep 0.1; done; "
+            + "until grep -q forwards \(node.directory)/port; do sleep 0.1; done; "
             + "port=$(sed 's/localhost:\\([0-9]*\\) .*/\\1/' \(node.directory)/port); "
             + "for i in 1 2 3; do curl -s --max-time 20 http://127.0.0.1:$port/passwd | grep -c ^root:; done"
         #expect(try await ChildProcess.check("bash", ["-c", command]) == "1\n1\n1\n")

@@ -171,6 +171,7 @@ struct TranslationTests {
                 deploy: {replicas: 2, colour: red}
                 volumes: [data:/data]
                 x-port: []
+                imgae: db
             networks:
               back: {internal: true}
             """
@@ -183,6 +184,7 @@ struct TranslationTests {
             "compose.yaml:10:24: services.web.stop_grace_period: ",
             "compose.yaml:13:27: services.db.deploy.colour: is not a supported key",
             "compose.yaml:14:15: services.db.volumes: 2 replicas would write",
+            "compose.yaml:16:5: services.db.imgae: is not a supported key; did you mean \"image\"?",
         ]
         #expect(result.messages(.error).elementsEqual(errors) { $0.hasPrefix($1) }, "\(result.messages(.error))")
         let warnings = ["did you mean \"x-ports\"", "internal: is not enforced"]

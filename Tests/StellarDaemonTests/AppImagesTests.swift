@@ -25,6 +25,18 @@ import Testing
         }
     }
 
+    @Test func historyShowsARepushedTagAlongWithOtherChanges() async throws {
+        try await FakeNodes.with { nodes in
+            var app = app
+            try await nodes["n1"].apps.create(app) { _ in }
+            try push(nodes)
+            app.services[0].process.env = ["A=1"]
+            try await nodes["n1"].apps.create(app) { _ in }
+            let changes = try nodes["n1"].view.history(of: "demo")[0].changes
+            #expect(changes == ["web: image (different build, same tag), process"])
+        }
+    }
+
     @Test func deployPicksUpARepushedTag() async throws {
         try await FakeNodes.with { nodes in
             try await nodes["n1"].apps.create(app) { _ in }

@@ -361,7 +361,7 @@ struct AppsOnManyNodesTests {
             _ = await failure { try await nodes["n1"].apps.create(two) { _ in } }
             let here = try await nodes["n1"].view.why("demo")
             #expect(here[0] == "demo: 1 of 2 replicas running.", "\(here)")
-            #expect(here[1].hasPrefix("n1 ") && here[1].contains("(create) at 20"), "\(here)")
+            #expect(here[1].hasPrefix("n1 ") && here[1].contains("(deploy) at 20"), "\(here)")
             #expect(
                 here.contains {
                     $0.hasPrefix("demo.web.0 on n1 has been running since 20") && $0.contains(", at 172.16.0.9")
@@ -378,6 +378,16 @@ struct AppsOnManyNodesTests {
             try await nodes["n1"].apps.delete("demo") { _ in }
             #expect(try await nodes["n2"].view.why("demo")[0].hasPrefix("n1 deleted demo at 20"))
             await #expect(throws: AppError.self) { try await nodes["n1"].view.why("nobody") }
+        }
+    }
+
+    @Test func whyWarnsIfTheNodeReachesNoPeer() async throws {
+        try await FakeNodes.with { nodes in
+            try await nodes["n1"].apps.create(.sample("demo", [.sample("web", replicas: 3)])) { _ in }
+            nodes.takeDown("n2")
+            #expect(try await !nodes["n1"].view.why("demo").joined().contains("Warning"))
+            nodes.takeDown("n3")
+            #expect(try await nodes["n1"].view.why("demo").last?.hasPrefix("Warning: n1 cannot reach any") == true)
         }
     }
 

@@ -124,7 +124,7 @@ import Testing
             let error = await outcome as? AppError
             // n3 resumes any pending command that it finds, which may already be complete.
             #expect(
-                error?.message.contains("superseded by a newer command (create) for demo from n3") == true,
+                error?.message.contains("superseded by a newer command (deploy) for demo from n3") == true,
                 "\(String(describing: error))"
             )
         }

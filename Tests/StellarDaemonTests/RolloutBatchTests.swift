@@ -238,7 +238,7 @@ import Testing
             #expect(gate.verdict([replica], now: start) == verdict)
         }
         #expect(
-            gate.waitMessage(for: replica, now: start + .seconds(23)).hasSuffix("40s left; status 503")
+            gate.waitMessage(for: replica, now: start + .seconds(23)).hasSuffix("status 503 (timeout in 40s)")
         )
     }
 }

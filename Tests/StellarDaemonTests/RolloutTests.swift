@@ -152,7 +152,7 @@ struct RolloutTests {
             }
             try await eventually("both versions run") { try versions(nodes) == ["1", "2"] ? true : nil }
             try await nodes["n3"].apps.create(app("3")) { _ in }
-            #expect(await second.contains("superseded by a newer command (create) for demo from n3"))
+            #expect(await second.contains("superseded by a newer command (deploy) for demo from n3"))
             #expect(try versions(nodes) == ["3"] && count(nodes) == 3)
         }
     }

@@ -52,7 +52,7 @@ struct ApplicationsCreate: Verb {
             if !dry.dryRun {
                 try await buildAndPush(builds, app: request.name, progress: progress.progress)
             } else if !builds.isEmpty {
-                console.note("A dry run builds no images, so the plan does not show changes to their content.")
+                console.note("A dry run does not build images. This plan uses the ones that were pushed last.")
             }
             request.allowEmptyVolumes = volumes.allowEmptyVolumes
             request.watchStartup = watchesStartup

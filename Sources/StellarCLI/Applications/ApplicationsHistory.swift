@@ -41,7 +41,7 @@ struct ApplicationsHistory: Verb {
         var table = Table(["VERSION", "ID", "AGE", "NODE", "COMMAND", "CHANGES"], minimumWidth: 0)
         for version in versions {
             let changes = version.changes.joined(separator: "; ").singleLine
-            let marks = (version.current ? ["now"] : []) + (version.failure.isEmpty ? [] : ["failed"])
+            let marks = (version.current ? ["current"] : []) + (version.failure.isEmpty ? [] : ["failed"])
             let note = marks.isEmpty ? "" : " (\(marks.joined(separator: ", ")))"
             table.add(
                 "\(version.number)\(note)",

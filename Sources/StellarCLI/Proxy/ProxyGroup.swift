@@ -46,7 +46,7 @@ struct ProxyList: Verb {
                 let requests = upstream.requests == 0 ? "" : ", \(upstream.requests) in flight"
                 return "\(upstream.address) (\(state)\(requests))"
             }
-            table.add(backend.host, upstreams.isEmpty ? "no running replicas" : upstreams.joined(separator: ", "))
+            table.add(backend.host, upstreams.isEmpty ? "no ready replicas" : upstreams.joined(separator: ", "))
         }
         return table.text
     }
@@ -100,7 +100,13 @@ struct ProxyCerts: Verb {
     func run() async throws {
         let certificates = try await withClient { try await $0.proxy.certificates() }
         switch globals.output {
-        case .table: console.writeOut(Self.table(certificates, now: Int64(time(nil))))
+        case .table:
+            console.writeOut(Self.table(certificates, now: Int64(time(nil))))
+            if certificates.contains(where: { !$0.hasExpiresAt && $0.problem.isEmpty }) {
+                console.note(
+                    "Another node may be ordering a missing certificate. To see its errors: sctl cluster health"
+                )
+            }
         case .json: console.print(certificates.jsonText)
         }
     }

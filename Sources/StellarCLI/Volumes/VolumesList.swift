@@ -69,7 +69,7 @@ struct VolumesList: Verb {
 
     /// - Parameter now: seconds since 1970.
     static func table(_ volumes: [VolumeVolume], now: Int64) -> String {
-        var table = Table(["VOLUME", "NODE", "ROLE", "USE", "AGE", "SIZE"], minimumWidth: 8)
+        var table = Table(["VOLUME", "NODE", "ROLE", "USE", "DATA AGE", "SIZE"], minimumWidth: 8)
         for volume in volumes {
             let age = volume.hasUpdatedAt ? volume.updatedAt.age(now: now) : "-"
             let size = volume.hasSize ? HumanSize.format(volume.size) : "-"
@@ -80,7 +80,7 @@ struct VolumesList: Verb {
 
     /// - Parameter now: seconds since 1970.
     static func table(_ trash: [VolumeTrashItem], now: Int64) -> String {
-        var table = Table(["VOLUME", "NODE", "ITEM", "PRIMARY", "REASON", "TRASHED", "AGE"], minimumWidth: 8)
+        var table = Table(["VOLUME", "NODE", "ITEM", "WAS PRIMARY", "REASON", "TRASHED", "DATA AGE"], minimumWidth: 8)
         for item in trash {
             table.add([
                 item.volume, item.node, item.id, item.wasPrimary ? "yes" : "no", item.reason,

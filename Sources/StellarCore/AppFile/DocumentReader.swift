@@ -280,6 +280,8 @@ package enum Suggestion {
         let best = known.map { (name: $0, distance: distance(Array(name.utf8), Array($0.lowercased().utf8))) }
             .min { $0.distance < $1.distance }
         if let best, best.distance <= max(1, best.name.utf8.count / 3) { return best.name }
+        // Swapping two letters counts as two edits, which is over the limit for a short name.
+        if let anagram = known.first(where: { $0.utf8.sorted() == name.utf8.sorted() }) { return anagram }
         let containing = known.filter { $0.split(separator: "_").contains { $0 == name } }
         return containing.count == 1 ? containing[0] : nil
     }

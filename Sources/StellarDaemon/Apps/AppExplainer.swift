@@ -22,7 +22,19 @@ struct AppExplainer {
     func lines(now: Int64) -> [String]? {
         let under = picture.pending[selection.app].map { [underWay($0, now)] } ?? []
         guard let lines = recorded(now: now) else { return under.isEmpty ? nil : under }
-        return lines + under
+        return lines + under + isolationWarning
+    }
+
+    /// A node that reaches no peer cannot tell their failure from its own disconnection.
+    private var isolationWarning: [String] {
+        let peers = picture.nodes.values.filter {
+            $0.id != picture.own && $0.status != .left && !picture.store.isForgotten($0.id)
+        }
+        guard !peers.isEmpty, !peers.contains(where: \.isAvailable) else { return [] }
+        return [
+            "Warning: \(picture.own) cannot reach any other node. If its own network link is down, the others may be "
+                + "running normally. Check them before you act on this report."
+        ]
     }
 
     /// Describes a pending command, which has been accepted but has not written its revision yet.
@@ -265,11 +277,7 @@ struct AppExplainer {
         guard service.lostAfter > .zero else { return "It is not rescheduled, because lost_after is 0s. \(forget)" }
         let limit = ReschedulePlanner.timeout(service.lostAfter, hasLeft: node.status == .left)
         let needs = service.runsOnce ? "a majority of the nodes is up and one has room" : "another node has room"
-        let plan = "It is rescheduled once \(node.id) has been down for \(GoDuration.format(limit)), if \(needs)."
-        // A node that sees no peers cannot tell their failure from its own disconnection.
-        guard node.status != .left, !picture.nodes.values.contains(where: \.isReachable) else { return plan }
-        return "\(plan) However, \(picture.own) cannot reach any other node. If its own network link is down, "
-            + "it reschedules nothing, and the replica may still be running on \(node.id)."
+        return "It is rescheduled once \(node.id) has been down for \(GoDuration.format(limit)), if \(needs)."
     }
 
     /// Explains which node a replica was moved from, and why.

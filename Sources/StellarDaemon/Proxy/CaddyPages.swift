@@ -25,7 +25,7 @@ enum CaddyPages {
     static let unknownPath = page(404, "No app serves this path.", error: "destination_not_found")
     static let unavailable = page(
         503,
-        "This app has no running replica at the moment.",
+        "This app has no ready replica at the moment.",
         error: "destination_unavailable"
     )
     static let misconfigured = page(

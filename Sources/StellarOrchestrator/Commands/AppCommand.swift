@@ -70,8 +70,8 @@ package enum AppCommand: Sendable, Hashable, Codable {
     /// The command as `sctl why` and `sctl history` show it.
     package func summary(given current: DesiredApp?) -> String {
         switch self {
-        case .deploy: "create"
-        case .update: "change"
+        case .deploy: "deploy"
+        case .update: "update"
         case .changeSecret(_, let secret, _): "set secret \(secret)"
         case .rollback(_, _, let revision): "rollback to \(revision)"
         case .scale(_, let replicas):

@@ -160,7 +160,9 @@ struct RolloutDriver {
         let new = Set(updated.map(\.id))
         let outcome = await context.dispatcher.apply(records, plan, on: nodes, occasion) { [progress] event in
             var event = event
-            if event.state == .deleting, event.message.isEmpty, !new.contains(event.id) { event.message = "old" }
+            if event.state == .deleting, event.message.isEmpty, !new.contains(event.id) {
+                event.message = "old version"
+            }
             progress(event)
         }
         // A node has a newer command for the app. Fetch that command, so that `dispatchLatest` sees it and ends this

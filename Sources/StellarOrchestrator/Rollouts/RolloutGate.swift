@@ -84,7 +84,7 @@ struct RolloutGate: Sendable {
         let left = max((update.progressDeadline - (now - lastProgress)).components.seconds, 0)
         let step: Int64 = left > 60 ? 30 : 10
         let time = GoDuration.format(.seconds((left + step - 1) / step * step))
-        return "waiting to become ready, \(time) left; \(condition(of: replica))"
+        return "waiting to become ready: \(condition(of: replica)) (timeout in \(time))"
     }
 
     private func condition(of replica: Replica) -> String {

@@ -182,9 +182,9 @@ package struct VolumeCommands: Sendable {
             }
             let source = VolumeReport.describe(holder, now: context.clock.unixSeconds)
             let writes =
-                holder.status.updatedAt.map { "and all writes after \(WallClock.rfc3339($0)) will be lost" }
+                holder.status.updatedAt.map { "without the writes made after \(WallClock.rfc3339($0))" }
                 ?? "without the writes made on other nodes, whose data is kept as diverged"
-            return "volume \(report.volume) will continue from \(source), \(writes)"
+            return "volume \(report.volume) continues from \(source), \(writes)"
         }
         return try await replacePrimary(of: group, by: .promote, on: node, losses: losses, isConfirmed: isConfirmed)
     }
@@ -272,9 +272,12 @@ package struct VolumeCommands: Sendable {
         guard isConfirmed || losses.isEmpty else {
             let diverged = reports.first { $0.others.contains { $0.status.role == .diverged } }
             let hint = diverged.map { ". \($0.sizeHint)" } ?? ""
+            let silent = reports.first { $0.condition == .unreachable }?.primary?.node
+            let check = silent.map { "make sure that \($0) is really off, and " } ?? ""
             throw AppError(
                 .failedPrecondition,
-                "this can lose data: \(losses.joined(separator: "; "))\(hint). To continue, add --yes"
+                "nothing was changed, because this can lose data: \(losses.joined(separator: "; "))\(hint). "
+                    + "To continue, \(check)add --yes"
             )
         }
         let volumes = reports.map(\.volume)
@@ -333,7 +336,7 @@ package struct VolumeCommands: Sendable {
         if let node, node == home, !report.others.contains(where: { $0.node == node }) {
             throw AppError(
                 .failedPrecondition,
-                "\(node) has the primary of volume \(volume), not a copy. To delete the volume and all of its copies, leave out --node"
+                "\(node) has the primary of volume \(volume), not a copy. To see which nodes have copies: sctl volumes list \(volume)"
             )
         }
         if node == nil { try checkUnused(volume) }

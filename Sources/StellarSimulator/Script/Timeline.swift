@@ -68,7 +68,7 @@ extension Timeline {
             [name, "\(summary.fewest)", "\(summary.last)", Self.seconds(summary.down), Self.seconds(summary.twice)]
         }
         return Self.table([["TIME", "NODE", "EVENT"]] + events) + "\n\n"
-            + Self.table([["SERVICE", "FEWEST", "AT THE END", "NONE RAN", "ONE RAN TWICE"]] + services)
+            + Self.table([["SERVICE", "MIN REPLICAS", "FINAL REPLICAS", "DOWNTIME", "DUPLICATED"]] + services)
     }
 
     static func seconds(_ time: Duration) -> String {

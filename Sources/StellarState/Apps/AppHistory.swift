@@ -124,9 +124,9 @@ extension DesiredApp {
         return names.compactMap { name in
             guard let new = app.service(named: name) else { return "\(name): removed" }
             guard let old = earlier.app.service(named: name) else { return "\(name): added" }
-            let fields = Self.fields(of: new, since: old)
-            if fields.isEmpty, images[new.image] != earlier.images[old.image] {
-                return "\(name): image \(Self.short(new.image)) was pushed again"
+            var fields = Self.fields(of: new, since: old)
+            if new.image == old.image, images[new.image] != earlier.images[old.image] {
+                fields.insert("image (different build, same tag)", at: 0)
             }
             return fields.isEmpty ? nil : "\(name): \(fields.joined(separator: ", "))"
         }

@@ -52,7 +52,7 @@ package struct DesiredApp: StoredValue {
         self.images = images
     }
 
-    /// The latest command and its user: `create by alice`.
+    /// The latest command and its user: `deploy by alice`.
     package var commandText: String { requester.isEmpty ? command : "\(command) by \(requester)" }
 
     /// Whether the latest command has fully taken effect: no rollout is in progress, and there was no unrequested rollback.

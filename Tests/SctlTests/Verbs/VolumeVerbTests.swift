@@ -51,7 +51,7 @@ struct VolumeVerbTests {
         let lines = VolumesList.table([row("shop.data", .unreachable), copy], now: 1000).split(separator: "\n")
         #expect(
             lines.map { $0.split(separator: " ").joined(separator: " ") } == [
-                "VOLUME NODE ROLE USE AGE SIZE", "shop.data a unreachable used - -",
+                "VOLUME NODE ROLE USE DATA AGE SIZE", "shop.data a unreachable used - -",
                 "shop.data b copy used 5 minutes 2.0 kB",
             ]
         )
