@@ -99,7 +99,7 @@ extension StellarClient {
             try await client.call(StellarMethods.Application.info, request)
         }
 
-        /// Creates or updates an app. Returns when its replicas are running.
+        /// Creates or updates an app. Returns when its replicas are running, without waiting for them to be ready.
         public func create(_ request: ApplicationCreateRequest) async throws {
             try await client.send(StellarMethods.Application.create, request)
         }
@@ -438,7 +438,7 @@ extension StellarClient {
             try await client.call(StellarMethods.Images.delete, request)
         }
 
-        /// Deletes the images that Stellar brought to the nodes and that no app needs.
+        /// Deletes the images that Stellar pulled or received and that no app needs.
         public func prune(_ request: ImagesPruneRequest) async throws -> ImagesListResponse {
             try await client.call(StellarMethods.Images.prune, request)
         }
@@ -538,12 +538,12 @@ extension StellarClient {
             try await client.call(StellarMethods.Nameserver.info, request)
         }
 
-        /// Returns the records of a name.
+        /// Returns the records of a name, as List reports them. To run a DNS query, use Ask.
         public func lookup(_ request: NameserverLookupRequest) async throws -> NameserverLookupResponse {
             try await client.call(StellarMethods.Nameserver.lookup, request)
         }
 
-        /// Lists all records.
+        /// Lists the records that users added and the records of running replicas.
         public func list(_ request: NameserverListRequest) async throws -> NameserverListResponse {
             try await client.call(StellarMethods.Nameserver.list, request)
         }
@@ -596,7 +596,7 @@ extension StellarClient {
             try await client.send(StellarMethods.Network.configure, request)
         }
 
-        /// Lists the subnets of the nodes.
+        /// Lists all 1024 subnets that the cluster's network is divided into, including those that no node has claimed.
         public func subnets(_ request: Google_Protobuf_Empty = .init()) async throws -> NetworkSubnetsResponse {
             try await client.call(StellarMethods.Network.subnets, request)
         }
@@ -616,17 +616,17 @@ extension StellarClient {
             try await client.send(StellarMethods.Network.releaseIP, request)
         }
 
-        /// Adds a static route.
+        /// Adds a static route on all nodes.
         public func addRoute(_ request: NetworkAddRouteRequest) async throws {
             try await client.send(StellarMethods.Network.addRoute, request)
         }
 
-        /// Deletes a static route.
+        /// Deletes a static route from all nodes.
         public func deleteRoute(_ request: NetworkDeleteRouteRequest) async throws {
             try await client.send(StellarMethods.Network.deleteRoute, request)
         }
 
-        /// Lists the routes.
+        /// Lists the routes to the nodes' subnets, and the static routes.
         public func routes(_ request: Google_Protobuf_Empty = .init()) async throws -> NetworkRoutesResponse {
             try await client.call(StellarMethods.Network.routes, request)
         }
@@ -996,12 +996,12 @@ extension StellarClient {
             try await client.stream(StellarMethods.Replicas.events, request, body)
         }
 
-        /// Runs a command in a replica. The first request must be a start.
+        /// Runs a command in a replica. The first request must set `start`.
         public func exec<Result: Sendable>(_ body: (RPCTypedCall<ReplicaExecRequest, ReplicaExecResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Replicas.exec, body)
         }
 
-        /// Connects to a port of a replica. The first request must be a start.
+        /// Connects to a TCP port of a replica. The first request must set `start`.
         public func forward<Result: Sendable>(_ body: (RPCTypedCall<ReplicaForwardRequest, ReplicaForwardResponse>) async throws -> Result) async throws -> Result {
             try await client.withCall(StellarMethods.Replicas.forward, body)
         }
@@ -1019,7 +1019,7 @@ extension StellarClient {
     public struct Scheduler: Sendable {
         let client: StellarClient
 
-        /// Returns the nodes that would run a service's replicas.
+        /// Assigns a service's replicas to the given nodes. Unlike a deploy, it ignores capacity, load, volumes and `spread`.
         public func schedule(_ request: SchedulerScheduleRequest) async throws -> SchedulerScheduleResponse {
             try await client.call(StellarMethods.Scheduler.schedule, request)
         }

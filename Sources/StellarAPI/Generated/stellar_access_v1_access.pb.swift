@@ -27,11 +27,13 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The request for Access.Login.
 public nonisolated struct AccessLoginRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// A login token from CreateToken. It can be used only once.
   public var token: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -39,11 +41,13 @@ public nonisolated struct AccessLoginRequest: Sendable {
   public init() {}
 }
 
+/// The request for Access.RemoveNode.
 public nonisolated struct AccessRemoveNodeRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node to remove. It cannot be the called node.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -51,12 +55,13 @@ public nonisolated struct AccessRemoveNodeRequest: Sendable {
   public init() {}
 }
 
+/// The response from Access.Authority.
 public nonisolated struct AccessAuthorityResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// In PEM format.
+  /// The CA certificate, in PEM format.
   public var certificate: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -64,6 +69,7 @@ public nonisolated struct AccessAuthorityResponse: Sendable {
   public init() {}
 }
 
+/// A message from the host that wants to join. The host sends hello, and then nonce.
 public nonisolated struct AccessJoinRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -71,6 +77,7 @@ public nonisolated struct AccessJoinRequest: Sendable {
 
   public var step: AccessJoinRequest.OneOf_Step? = nil
 
+  /// The first message. The host must send both messages within ten seconds.
   public var hello: AccessJoinRequest.Hello {
     get {
       if case .hello(let v)? = step {return v}
@@ -91,18 +98,20 @@ public nonisolated struct AccessJoinRequest: Sendable {
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum OneOf_Step: Equatable, Sendable {
+    /// The first message. The host must send both messages within ten seconds.
     case hello(AccessJoinRequest.Hello)
     /// 32 random bytes, sent after receiving the node's nonce.
     case nonce(Data)
 
   }
 
+  /// Identifies the host that wants to join.
   public nonisolated struct Hello: Sendable {
     // SwiftProtobuf.Message conformance is added in an extension below. See the
     // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
     // methods supported on all messages.
 
-    /// The name of the new node.
+    /// The name of the new node: 1 to 255 bytes, without control characters. No live node may have this name.
     public var name: String = String()
 
     /// A P-256 public key, as a DER SubjectPublicKeyInfo (RFC 5280, section 4.1.2.7).
@@ -123,6 +132,8 @@ public nonisolated struct AccessJoinRequest: Sendable {
   public init() {}
 }
 
+/// A message from the called node. The node sends nonce, then code if an operator must approve the host, and then
+/// admission.
 public nonisolated struct AccessJoinResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -139,7 +150,8 @@ public nonisolated struct AccessJoinResponse: Sendable {
     set {step = .nonce(newValue)}
   }
 
-  /// The verification code, which an operator compares and passes to Admit.
+  /// The verification code, such as K7QF-2M9D, which an operator compares and passes to Admit. The call fails with
+  /// DEADLINE_EXCEEDED if the host is not admitted within an hour.
   public var code: String {
     get {
       if case .code(let v)? = step {return v}
@@ -148,6 +160,7 @@ public nonisolated struct AccessJoinResponse: Sendable {
     set {step = .code(newValue)}
   }
 
+  /// The last message, sent when the host is admitted.
   public var admission: AccessJoinResponse.Admission {
     get {
       if case .admission(let v)? = step {return v}
@@ -161,8 +174,10 @@ public nonisolated struct AccessJoinResponse: Sendable {
   public nonisolated enum OneOf_Step: Equatable, Sendable {
     /// 32 random bytes.
     case nonce(Data)
-    /// The verification code, which an operator compares and passes to Admit.
+    /// The verification code, such as K7QF-2M9D, which an operator compares and passes to Admit. The call fails with
+    /// DEADLINE_EXCEEDED if the host is not admitted within an hour.
     case code(String)
+    /// The last message, sent when the host is admitted.
     case admission(AccessJoinResponse.Admission)
 
   }
@@ -173,14 +188,16 @@ public nonisolated struct AccessJoinResponse: Sendable {
     // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
     // methods supported on all messages.
 
-    /// The node's certificate. This and the next two fields are in PEM format.
+    /// The new node's certificate, in PEM format.
     public var certificate: String = String()
 
+    /// The CA certificate, in PEM format.
     public var authorityCertificate: String = String()
 
+    /// The CA's private key, in PEM format.
     public var authorityKey: String = String()
 
-    /// The first key is used for encryption.
+    /// The cluster's gossip keys. The first key is used for encryption.
     public var gossipKeys: [Data] = []
 
     public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -191,12 +208,13 @@ public nonisolated struct AccessJoinResponse: Sendable {
   public init() {}
 }
 
+/// The response from Access.Status.
 public nonisolated struct AccessStatusResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The cluster ID in its certificates; empty for an open cluster.
+  /// The cluster ID, as it appears in the cluster's certificates. Empty for an open cluster.
   public var cluster: String = String()
 
   /// Until this time, hosts on directly connected networks are admitted automatically. Unset if the window is closed.
@@ -209,8 +227,10 @@ public nonisolated struct AccessStatusResponse: Sendable {
   /// Clears the value of `windowEnd`. Subsequent reads from it will return its default value.
   public mutating func clearWindowEnd() {self._windowEnd = nil}
 
+  /// The hosts that are waiting for approval, on all nodes that responded.
   public var waiting: [AccessWaitingHost] = []
 
+  /// The join and login tokens that have not expired or been used up.
   public var tokens: [AccessToken] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -220,18 +240,22 @@ public nonisolated struct AccessStatusResponse: Sendable {
   fileprivate var _windowEnd: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// A host that has asked to join the cluster, and is waiting for approval.
 public nonisolated struct AccessWaitingHost: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node name that the host asked for.
   public var name: String = String()
 
+  /// The verification code, such as K7QF-2M9D. It should match the code in the host's log.
   public var code: String = String()
 
   /// The host's IP address.
   public var address: String = String()
 
+  /// When the host's current request started to wait.
   public var since: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_since ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_since = newValue}
@@ -251,13 +275,16 @@ public nonisolated struct AccessWaitingHost: Sendable {
   fileprivate var _since: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// The request for Access.Admit.
 public nonisolated struct AccessAdmitRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of a waiting host.
   public var name: String = String()
 
+  /// The host's verification code. Case, dashes and whitespace are ignored.
   public var code: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -265,11 +292,13 @@ public nonisolated struct AccessAdmitRequest: Sendable {
   public init() {}
 }
 
+/// The request for Access.ChangeWindow.
 public nonisolated struct AccessChangeWindowRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// How long the window stays open, rounded down to whole seconds. Unset or less than one second closes the window.
   public var length: SwiftProtobuf.Google_Protobuf_Duration {
     get {_length ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_length = newValue}
@@ -292,9 +321,10 @@ public nonisolated struct AccessToken: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The first characters of the token.
+  /// The token's public ID: the eight characters after `stl1-`.
   public var id: String = String()
 
+  /// When the token expires.
   public var expiry: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_expiry ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_expiry = newValue}
@@ -307,9 +337,10 @@ public nonisolated struct AccessToken: Sendable {
   /// The number of remaining uses.
   public var uses: UInt32 = 0
 
+  /// The caller that created the token: a role and a name such as `admin alice`, or a local user name.
   public var createdBy: String = String()
 
-  /// The SHA-256 hash of the secret. Set only in the store.
+  /// A SHA-256 hash derived from the secret. Set only in the store, and empty in responses.
   public var hash: Data = Data()
 
   /// If set, the token grants this login instead of admitting hosts.
@@ -330,12 +361,13 @@ public nonisolated struct AccessToken: Sendable {
   fileprivate var _login: AccessGrantRequest? = nil
 }
 
+/// The request for Access.CreateToken.
 public nonisolated struct AccessCreateTokenRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Defaults to one day.
+  /// How long the token is valid. Must be greater than 0. Defaults to one day.
   public var lifetime: SwiftProtobuf.Google_Protobuf_Duration {
     get {_lifetime ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_lifetime = newValue}
@@ -345,7 +377,7 @@ public nonisolated struct AccessCreateTokenRequest: Sendable {
   /// Clears the value of `lifetime`. Subsequent reads from it will return its default value.
   public mutating func clearLifetime() {self._lifetime = nil}
 
-  /// The number of times that the token can be used. 0 means once.
+  /// The number of times that the token can be used, at most 1000. 0 means once. A login token can be used only once.
   public var uses: UInt32 = 0
 
   /// If set, the token grants this login instead of admitting hosts.
@@ -366,14 +398,16 @@ public nonisolated struct AccessCreateTokenRequest: Sendable {
   fileprivate var _login: AccessGrantRequest? = nil
 }
 
+/// The response from Access.CreateToken.
 public nonisolated struct AccessCreateTokenResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The token itself. It cannot be retrieved again.
+  /// The token itself: 62 characters that start with `stl1-`. It cannot be retrieved again.
   public var text: String = String()
 
+  /// The token's metadata, including the ID for RevokeToken.
   public var token: AccessToken {
     get {_token ?? AccessToken()}
     set {_token = newValue}
@@ -390,11 +424,13 @@ public nonisolated struct AccessCreateTokenResponse: Sendable {
   fileprivate var _token: AccessToken? = nil
 }
 
+/// The request for Access.RevokeToken.
 public nonisolated struct AccessRevokeTokenRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The token's ID, as in Token.id.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -402,6 +438,7 @@ public nonisolated struct AccessRevokeTokenRequest: Sendable {
   public init() {}
 }
 
+/// The metadata of a node's key, a client certificate or a bearer token.
 public nonisolated struct AccessCredential: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -413,6 +450,7 @@ public nonisolated struct AccessCredential: Sendable {
   /// node, admin, deploy or view.
   public var role: String = String()
 
+  /// When the credential was issued.
   public var created: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_created ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_created = newValue}
@@ -422,7 +460,7 @@ public nonisolated struct AccessCredential: Sendable {
   /// Clears the value of `created`. Subsequent reads from it will return its default value.
   public mutating func clearCreated() {self._created = nil}
 
-  /// Unset if the credential does not expire.
+  /// When the certificate or token expires.
   public var expiry: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_expiry ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_expiry = newValue}
@@ -432,11 +470,14 @@ public nonisolated struct AccessCredential: Sendable {
   /// Clears the value of `expiry`. Subsequent reads from it will return its default value.
   public mutating func clearExpiry() {self._expiry = nil}
 
+  /// The caller that granted the credential or created its login token, as in Token.created_by. Empty for a node.
   public var createdBy: String = String()
 
-  /// The SHA-256 hash of public_key, or else of the certificate, in hexadecimal.
+  /// The SHA-256 hash of the node's public key, the client certificate or the bearer token, in hexadecimal. Empty in a
+  /// GrantResponse that has a bearer token.
   public var fingerprint: String = String()
 
+  /// The app patterns that the credential is limited to, as in GrantRequest.apps. Empty means all apps.
   public var apps: [String] = []
 
   /// For a node: its public key, as a DER SubjectPublicKeyInfo.
@@ -453,17 +494,19 @@ public nonisolated struct AccessCredential: Sendable {
   fileprivate var _expiry: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// Describes a login to issue, with Grant or through a login token.
 public nonisolated struct AccessGrantRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of the user or client: 1 to 64 printable ASCII characters, without spaces or slashes.
   public var name: String = String()
 
   /// admin, deploy or view.
   public var role: String = String()
 
-  /// Defaults to one year.
+  /// How long the credential is valid after it is issued. Must be greater than 0. Defaults to 365 days.
   public var lifetime: SwiftProtobuf.Google_Protobuf_Duration {
     get {_lifetime ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_lifetime = newValue}
@@ -473,11 +516,11 @@ public nonisolated struct AccessGrantRequest: Sendable {
   /// Clears the value of `lifetime`. Subsequent reads from it will return its default value.
   public mutating func clearLifetime() {self._lifetime = nil}
 
-  /// Limits the deploy or view role to apps that match these patterns, in which `*` matches any text. Empty means all
-  /// apps.
+  /// Limits the deploy or view role to apps that match these patterns, in which `*` matches any text. At most 16
+  /// patterns. Empty means all apps.
   public var apps: [String] = []
 
-  /// Only for Grant: returns a bearer token for the HTTP gateway instead of a certificate.
+  /// Issues a bearer token for the HTTP gateway instead of a certificate.
   public var bearer: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -487,11 +530,13 @@ public nonisolated struct AccessGrantRequest: Sendable {
   fileprivate var _lifetime: SwiftProtobuf.Google_Protobuf_Duration? = nil
 }
 
+/// The response from Access.Login and Access.Grant.
 public nonisolated struct AccessGrantResponse: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The metadata of the new certificate or bearer token.
   public var credential: AccessCredential {
     get {_storage._credential ?? AccessCredential()}
     set {_uniqueStorage()._credential = newValue}
@@ -501,35 +546,37 @@ public nonisolated struct AccessGrantResponse: @unchecked Sendable {
   /// Clears the value of `credential`. Subsequent reads from it will return its default value.
   public mutating func clearCredential() {_uniqueStorage()._credential = nil}
 
-  /// The client certificate. This, its key and the CA certificate are in PEM format.
+  /// The client certificate, in PEM format. Empty for a bearer token.
   public var certificate: String {
     get {_storage._certificate}
     set {_uniqueStorage()._certificate = newValue}
   }
 
+  /// The certificate's private key, in PEM format. It cannot be retrieved again. Empty for a bearer token.
   public var key: String {
     get {_storage._key}
     set {_uniqueStorage()._key = newValue}
   }
 
+  /// The CA certificate, in PEM format.
   public var authorityCertificate: String {
     get {_storage._authorityCertificate}
     set {_uniqueStorage()._authorityCertificate = newValue}
   }
 
-  /// The API addresses of the nodes, as host:port.
+  /// The API addresses of the live nodes, as host:port.
   public var addresses: [String] {
     get {_storage._addresses}
     set {_uniqueStorage()._addresses = newValue}
   }
 
-  /// The cluster's id.
+  /// The cluster ID.
   public var cluster: String {
     get {_storage._cluster}
     set {_uniqueStorage()._cluster = newValue}
   }
 
-  /// Set instead of certificate and key if the request had bearer.
+  /// The bearer token, if the request set bearer. It starts with `stb1-`, and cannot be retrieved again.
   public var bearerToken: String {
     get {_storage._bearerToken}
     set {_uniqueStorage()._bearerToken = newValue}
@@ -542,11 +589,14 @@ public nonisolated struct AccessGrantResponse: @unchecked Sendable {
   fileprivate var _storage = _StorageClass.defaultInstance
 }
 
+/// The response from Access.Credentials.
 public nonisolated struct AccessCredentialsResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node and client certificates, sorted by role and name, followed by the bearer tokens. Revoked credentials are
+  /// left out.
   public var credentials: [AccessCredential] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -554,11 +604,14 @@ public nonisolated struct AccessCredentialsResponse: Sendable {
   public init() {}
 }
 
+/// The request for Access.Revoke.
 public nonisolated struct AccessRevokeRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of a login. Its certificates, bearer tokens and login tokens are revoked, along with the join and login
+  /// tokens that it created. For a node, use RemoveNode.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -572,6 +625,7 @@ public nonisolated struct AccessWindow: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// When the window was opened. To allow for clock skew, it counts as open from five minutes earlier.
   public var start: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_start ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_start = newValue}
@@ -581,6 +635,7 @@ public nonisolated struct AccessWindow: Sendable {
   /// Clears the value of `start`. Subsequent reads from it will return its default value.
   public mutating func clearStart() {self._start = nil}
 
+  /// When the window closes.
   public var end: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_end ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_end = newValue}

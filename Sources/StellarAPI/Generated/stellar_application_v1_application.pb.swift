@@ -27,6 +27,7 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The request for Application.Info.
 public nonisolated struct ApplicationInfoRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -37,11 +38,13 @@ public nonisolated struct ApplicationInfoRequest: Sendable {
   public init() {}
 }
 
+/// The response from Application.Info.
 public nonisolated struct ApplicationInfoResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The package name, stellar.services.application.v1.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -49,6 +52,7 @@ public nonisolated struct ApplicationInfoResponse: Sendable {
   public init() {}
 }
 
+/// The request for Application.Create and Application.CreateStream.
 public nonisolated struct ApplicationCreateRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -57,9 +61,11 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// The name of the app. With spec, it must be the name in the spec.
   public var name: String = String()
 
-  /// The original Stellar's way to describe an app, with fewer settings than spec. Leave both empty if spec is set.
+  /// The app's labels as key=value, in the original Stellar's format. Must be empty if spec is set.
   public var labels: [String] = []
 
+  /// The app's services in the original Stellar's format, which has fewer settings than spec. Must be empty if spec is
+  /// set.
   public var services: [RuntimeService] = []
 
   /// The app file (Docs/Reference/AppFile.md), as JSON of at most 2 MiB and 50,000 values. In responses to the view
@@ -72,7 +78,8 @@ public nonisolated struct ApplicationCreateRequest: Sendable {
   /// Lets a replica start on a new, empty volume although an existing volume would no longer be used.
   public var allowEmptyVolumes: Bool = false
 
-  /// With CreateStream: a new replica that has no check and no TCP port must run for five seconds, as in a rolling update.
+  /// With CreateStream: a new replica that has no check and no TCP port must run for five seconds, as in a rolling
+  /// update.
   public var watchStartup: Bool = false
 
   /// Values of the app's secrets, by name, of at most 64 KiB each. Plan reads only the names.
@@ -99,22 +106,27 @@ public nonisolated struct ApplicationCreateProgress: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The replica's ID, such as example.redis.0; empty for an update about the whole app.
+  /// The replica's ID, such as example.redis.0; empty for an update about the whole app. If a deploy fails because
+  /// clients cannot reach a service, the last update has app.service here.
   public var slot: String = String()
 
+  /// The replica's node, or the called node if the update is not about a placed replica. May be empty for a warning.
   public var node: String = String()
 
-  /// waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting, removed
+  /// waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting or removed. Empty if the
+  /// update has only a message.
   public var state: String = String()
 
-  /// While pulling: the digest of the layer.
+  /// While pulling: the digest of the layer; empty for an update about the whole image.
   public var layer: String = String()
 
-  /// While pulling: as in PullProgress.
+  /// While pulling: resolving, resolved, waiting, downloading, exists, downloaded, unpacking or done.
   public var layerStatus: String = String()
 
+  /// While pulling: the number of bytes processed so far.
   public var offset: Int64 = 0
 
+  /// While pulling: the total number of bytes to process.
   public var total: Int64 = 0
 
   /// A human-readable message. If the state is failed, the reason.
@@ -131,11 +143,13 @@ public nonisolated struct ApplicationCreateProgress: Sendable {
   public init() {}
 }
 
+/// The request for Application.Delete and Application.DeleteStream.
 public nonisolated struct ApplicationDeleteRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// app, app.service or app.service.replica.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -143,11 +157,13 @@ public nonisolated struct ApplicationDeleteRequest: Sendable {
   public init() {}
 }
 
+/// The request for Application.Get.
 public nonisolated struct ApplicationGetRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of an app. Service and replica names are not accepted.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -155,11 +171,13 @@ public nonisolated struct ApplicationGetRequest: Sendable {
   public init() {}
 }
 
+/// The request for Application.Restart and Application.RestartStream.
 public nonisolated struct ApplicationRestartRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// app, app.service or app.service.replica. Jobs are not restarted.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -167,6 +185,7 @@ public nonisolated struct ApplicationRestartRequest: Sendable {
   public init() {}
 }
 
+/// The request for Application.List.
 public nonisolated struct ApplicationListRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -177,6 +196,7 @@ public nonisolated struct ApplicationListRequest: Sendable {
   public init() {}
 }
 
+/// An app and the status of its replicas.
 public nonisolated struct ApplicationApp: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -187,17 +207,19 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
     set {_uniqueStorage()._name = newValue}
   }
 
-  /// One entry per replica.
+  /// One entry per replica. Each entry's name is the replica's ID, such as example.redis.0.
   public var services: [RuntimeService] {
     get {_storage._services}
     set {_uniqueStorage()._services = newValue}
   }
 
+  /// The app's labels as key=value, sorted by key.
   public var labels: [String] {
     get {_storage._labels}
     set {_uniqueStorage()._labels = newValue}
   }
 
+  /// When the app was first deployed. Later deploys do not change it.
   public var createdAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_storage._createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_uniqueStorage()._createdAt = newValue}
@@ -227,7 +249,7 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   /// Clears the value of `rollout`. Subsequent reads from it will return its default value.
   public mutating func clearRollout() {_uniqueStorage()._rollout = nil}
 
-  /// Why the newest version was rolled back; empty if it was not.
+  /// Why the newest version was rolled back. Empty if it was not, or if the caller's login is limited to other apps.
   public var rollbackReason: String {
     get {_storage._rollbackReason}
     set {_uniqueStorage()._rollbackReason = newValue}
@@ -240,15 +262,16 @@ public nonisolated struct ApplicationApp: @unchecked Sendable {
   fileprivate var _storage = _StorageClass.defaultInstance
 }
 
+/// The status of a rolling update.
 public nonisolated struct ApplicationRollout: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// running, paused
+  /// running or paused.
   public var state: String = String()
 
-  /// Why it is paused.
+  /// Why the rollout is paused. Empty if a user paused it, or if the caller's login is limited to other apps.
   public var reason: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -256,19 +279,25 @@ public nonisolated struct ApplicationRollout: Sendable {
   public init() {}
 }
 
+/// The request for Application.RolloutStream.
 public nonisolated struct ApplicationRolloutRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of the app. The call fails with FAILED_PRECONDITION if the app has no rollout in progress.
   public var name: String = String()
 
+  /// Defaults to PAUSE.
   public var change: ApplicationRolloutRequest.Change = .pause
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
+  /// The action to take on the rollout.
   public nonisolated enum Change: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
+
+    /// Pauses the rolling update. The stream ends immediately.
     case pause // = 0
 
     /// Resumes the rolling update. The stream ends when it has finished.
@@ -312,11 +341,13 @@ public nonisolated struct ApplicationRolloutRequest: Sendable {
   public init() {}
 }
 
+/// The request for Application.History.
 public nonisolated struct ApplicationHistoryRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of the app.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -324,11 +355,13 @@ public nonisolated struct ApplicationHistoryRequest: Sendable {
   public init() {}
 }
 
+/// The response from Application.History.
 public nonisolated struct ApplicationHistoryResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Newest first. The cluster keeps ten versions of each app.
   public var versions: [ApplicationVersion] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -342,9 +375,11 @@ public nonisolated struct ApplicationVersion: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// A hash of the spec and its images. A rollback has the id of the version that it returned to.
+  /// A hash of the spec and its images, as eight hexadecimal digits. It ignores the numbers of replicas. A rollback has
+  /// the id of the version that it returned to.
   public var id: String = String()
 
+  /// When the command ran.
   public var createdAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_createdAt = newValue}
@@ -357,6 +392,7 @@ public nonisolated struct ApplicationVersion: Sendable {
   /// The node that ran the command.
   public var node: String = String()
 
+  /// The command that created the version, and its user if known, such as `deploy by alice` or `rollback to 3`.
   public var command: String = String()
 
   /// The differences from the version that it replaced, one line for each service.
@@ -371,7 +407,8 @@ public nonisolated struct ApplicationVersion: Sendable {
   /// Counts the app's entries from 1. Deploys on both sides of a network partition can have the same number.
   public var number: UInt32 = 0
 
-  /// The settings that differ from the version that it replaced, if that is still in the history. Secret values are masked.
+  /// The settings that differ from the last fully deployed version before this one, if that version is still in the
+  /// history. Secret values are masked, and the view role does not get those entries.
   public var diff: [ApplicationFieldChange] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -381,14 +418,17 @@ public nonisolated struct ApplicationVersion: Sendable {
   fileprivate var _createdAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// The request for Application.RollbackStream.
 public nonisolated struct ApplicationRollbackRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of the app.
   public var name: String = String()
 
-  /// The number or the id of a Version; empty for the last working version before the current one.
+  /// The number of a Version, or at least the first four digits of its id. Empty selects the last fully deployed version
+  /// before the current one.
   public var version: String = String()
 
   /// As in CreateRequest.
@@ -399,6 +439,7 @@ public nonisolated struct ApplicationRollbackRequest: Sendable {
   public init() {}
 }
 
+/// The request for Application.Rebalance.
 public nonisolated struct ApplicationRebalanceRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -415,6 +456,7 @@ public nonisolated struct ApplicationRebalanceRequest: Sendable {
   public init() {}
 }
 
+/// The response from Application.Rebalance.
 public nonisolated struct ApplicationRebalanceResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -428,11 +470,13 @@ public nonisolated struct ApplicationRebalanceResponse: Sendable {
   public init() {}
 }
 
+/// The response from Application.List.
 public nonisolated struct ApplicationListResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by name. Includes apps whose first deploy is still pulling images.
   public var applications: [ApplicationApp] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -440,11 +484,13 @@ public nonisolated struct ApplicationListResponse: Sendable {
   public init() {}
 }
 
+/// The response from Application.Get.
 public nonisolated struct ApplicationGetResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The app, including its definition.
   public var application: ApplicationApp {
     get {_application ?? ApplicationApp()}
     set {_application = newValue}
@@ -461,6 +507,7 @@ public nonisolated struct ApplicationGetResponse: Sendable {
   fileprivate var _application: ApplicationApp? = nil
 }
 
+/// The request for Application.ScaleStream.
 public nonisolated struct ApplicationScaleRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -469,6 +516,8 @@ public nonisolated struct ApplicationScaleRequest: Sendable {
   /// app.service, or app if it has only one service.
   public var name: String = String()
 
+  /// The new number of replicas, which may be 0. An app can have at most 10,000 in total. A global service cannot be
+  /// scaled.
   public var replicas: UInt64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -476,12 +525,13 @@ public nonisolated struct ApplicationScaleRequest: Sendable {
   public init() {}
 }
 
+/// The request for Application.StopStream.
 public nonisolated struct ApplicationStopRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// app or app.service
+  /// app or app.service. Global services are not stopped.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -489,12 +539,13 @@ public nonisolated struct ApplicationStopRequest: Sendable {
   public init() {}
 }
 
+/// The request for Application.StartStream.
 public nonisolated struct ApplicationStartRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// app or app.service
+  /// app or app.service.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -502,12 +553,13 @@ public nonisolated struct ApplicationStartRequest: Sendable {
   public init() {}
 }
 
+/// The command to plan. Set one of create, scale and delete. If several are set, the first in that order is used.
 public nonisolated struct ApplicationPlanRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Set one of create, scale and delete. If several are set, the first is used.
+  /// Plans a deploy.
   public var create: ApplicationCreateRequest {
     get {_create ?? ApplicationCreateRequest()}
     set {_create = newValue}
@@ -517,6 +569,7 @@ public nonisolated struct ApplicationPlanRequest: Sendable {
   /// Clears the value of `create`. Subsequent reads from it will return its default value.
   public mutating func clearCreate() {self._create = nil}
 
+  /// Plans a change to the number of replicas.
   public var scale: ApplicationScaleRequest {
     get {_scale ?? ApplicationScaleRequest()}
     set {_scale = newValue}
@@ -526,6 +579,7 @@ public nonisolated struct ApplicationPlanRequest: Sendable {
   /// Clears the value of `scale`. Subsequent reads from it will return its default value.
   public mutating func clearScale() {self._scale = nil}
 
+  /// Plans the deletion of an app, a service or a replica.
   public var delete: ApplicationDeleteRequest {
     get {_delete ?? ApplicationDeleteRequest()}
     set {_delete = newValue}
@@ -544,16 +598,20 @@ public nonisolated struct ApplicationPlanRequest: Sendable {
   fileprivate var _delete: ApplicationDeleteRequest? = nil
 }
 
+/// The effect of a command on one replica, or a pre_start step that the command would run.
 public nonisolated struct ApplicationPlanStep: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The replica's ID, such as example.redis.0. For a pre_start step, app.service.
   public var slot: String = String()
 
+  /// The node on which the action takes place. Empty for a pre_start step, whose node is chosen when it starts.
   public var node: String = String()
 
-  /// create, replace, keep or remove; for jobs and pre_start steps also run or schedule.
+  /// create, replace, keep or remove. A job can also have run or schedule, and a pre_start step has run. Rebalance
+  /// always returns move.
   public var action: String = String()
 
   /// Optional details, such as the replica's previous node.
@@ -564,11 +622,13 @@ public nonisolated struct ApplicationPlanStep: Sendable {
   public init() {}
 }
 
+/// The response from Application.Plan.
 public nonisolated struct ApplicationPlanResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The pre_start steps, followed by the steps for the replicas.
   public var steps: [ApplicationPlanStep] = []
 
   /// The settings that change, in services that exist before and after the command.
@@ -582,6 +642,7 @@ public nonisolated struct ApplicationPlanResponse: Sendable {
   public init() {}
 }
 
+/// A setting that differs between two versions of an app.
 public nonisolated struct ApplicationFieldChange: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -593,9 +654,10 @@ public nonisolated struct ApplicationFieldChange: Sendable {
   /// The path in the app file, such as resources.memory.
   public var field: String = String()
 
-  /// JSON text, or (secret). Empty if the field is not set.
+  /// The value before the change, as JSON text, or `(secret)`. Empty if the field was not set.
   public var oldValue: String = String()
 
+  /// The value after the change, as JSON text, or `(secret)`. Empty if the field is no longer set.
   public var newValue: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -603,6 +665,7 @@ public nonisolated struct ApplicationFieldChange: Sendable {
   public init() {}
 }
 
+/// A service that a command would make unavailable for a time.
 public nonisolated struct ApplicationDowntime: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -611,6 +674,7 @@ public nonisolated struct ApplicationDowntime: Sendable {
   /// app.service
   public var name: String = String()
 
+  /// A human-readable explanation of the downtime.
   public var reason: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -618,6 +682,7 @@ public nonisolated struct ApplicationDowntime: Sendable {
   public init() {}
 }
 
+/// The request for Application.Why.
 public nonisolated struct ApplicationWhyRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -631,11 +696,13 @@ public nonisolated struct ApplicationWhyRequest: Sendable {
   public init() {}
 }
 
+/// The response from Application.Why.
 public nonisolated struct ApplicationWhyResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The human-readable explanation that `sctl why` prints, one entry per line.
   public var lines: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -27,6 +27,7 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The request for Cluster.Info.
 public nonisolated struct ClusterInfoRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -37,11 +38,13 @@ public nonisolated struct ClusterInfoRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Info.
 public nonisolated struct ClusterInfoResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The package name, stellar.services.cluster.v1.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -49,11 +52,14 @@ public nonisolated struct ClusterInfoResponse: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.Containers.
 public nonisolated struct ClusterContainersRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// containerd filters, such as `labels."stellar.io/application"=="example"`. A container must match at least one.
+  /// Empty matches all containers.
   public var filters: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -61,6 +67,7 @@ public nonisolated struct ClusterContainersRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Containers.
 public nonisolated struct ClusterContainersResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -76,11 +83,13 @@ public nonisolated struct ClusterContainersResponse: Sendable {
   public init() {}
 }
 
+/// A container and the node that it is on.
 public nonisolated struct ClusterContainer: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The spec and extensions are left out for the view role, and if the caller's login is limited to other apps.
   public var container: RuntimeContainer {
     get {_storage._container ?? RuntimeContainer()}
     set {_uniqueStorage()._container = newValue}
@@ -90,6 +99,7 @@ public nonisolated struct ClusterContainer: @unchecked Sendable {
   /// Clears the value of `container`. Subsequent reads from it will return its default value.
   public mutating func clearContainer() {_uniqueStorage()._container = nil}
 
+  /// Only id and address are set.
   public var node: ClusterNode {
     get {_storage._node ?? ClusterNode()}
     set {_uniqueStorage()._node = newValue}
@@ -106,6 +116,7 @@ public nonisolated struct ClusterContainer: @unchecked Sendable {
   fileprivate var _storage = _StorageClass.defaultInstance
 }
 
+/// The request for Cluster.Images.
 public nonisolated struct ClusterImagesRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -116,11 +127,13 @@ public nonisolated struct ClusterImagesRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Images.
 public nonisolated struct ClusterImagesResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Each combination of name and digest appears once, even if several nodes have it.
   public var images: [RuntimeImage] = []
 
   /// The nodes whose images could not be listed, with the reason.
@@ -131,23 +144,26 @@ public nonisolated struct ClusterImagesResponse: Sendable {
   public init() {}
 }
 
+/// A member of the cluster, as the called node sees it.
 public nonisolated struct ClusterNode: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node's name.
   public var id: String = String()
 
-  /// The gRPC address, host:port.
+  /// The gRPC address, as host:port; empty if the node advertises none.
   public var address: String = String()
 
+  /// The labels that the node advertises.
   public var labels: Dictionary<String,String> = [:]
 
   /// alive; suspect (it missed a probe, but can still refute that); dead (declared down by gossip); left (it left
   /// voluntarily); or unreachable (the called node got no response from it).
   public var status: String = String()
 
-  /// When it was last known to be alive.
+  /// When the node was last known to be alive.
   public var lastSeen: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_lastSeen ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_lastSeen = newValue}
@@ -157,16 +173,17 @@ public nonisolated struct ClusterNode: Sendable {
   /// Clears the value of `lastSeen`. Subsequent reads from it will return its default value.
   public mutating func clearLastSeen() {self._lastSeen = nil}
 
-  /// The gossip address of another live node that has the same name.
+  /// The gossip address of another live node that has the same name; empty if there is none.
   public var conflict: String = String()
 
-  /// Why the node is not alive.
+  /// Why the node is down, why a call to it failed, or that it cannot write to its disk. Empty if the node is healthy.
   public var reason: String = String()
 
   /// The gossip address, host:port.
   public var gossipAddress: String = String()
 
-  /// cordoned (it gets no new replicas), draining (its replicas are moving to other nodes), or empty.
+  /// cordoned (it gets no new replicas), draining (its replicas are moving to other nodes), or empty. Set only by Nodes
+  /// and Health.
   public var scheduling: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -176,6 +193,7 @@ public nonisolated struct ClusterNode: Sendable {
   fileprivate var _lastSeen: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// The request for Cluster.Nodes.
 public nonisolated struct ClusterNodesRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -186,11 +204,13 @@ public nonisolated struct ClusterNodesRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Nodes.
 public nonisolated struct ClusterNodesResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The called node, followed by the others sorted by name. Includes nodes that are down or have left.
   public var nodes: [ClusterNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -198,11 +218,13 @@ public nonisolated struct ClusterNodesResponse: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.Health.
 public nonisolated struct ClusterHealthRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Defaults to ALL.
   public var detail: ClusterHealthRequest.Detail = .all
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -210,12 +232,14 @@ public nonisolated struct ClusterHealthRequest: Sendable {
   /// How much of each node's health is in the response.
   public nonisolated enum Detail: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
+
+    /// Returns all fields.
     case all // = 0
 
-    /// Omits each node's list of peers, which grows quadratically with the cluster.
+    /// Omits each node's peers and indirect_peers, whose total size grows quadratically with the cluster.
     case problems // = 1
 
-    /// Also omits problems, which are expensive to collect. Returns only the OS, start time, CPUs and memory.
+    /// Also omits all problems and warnings, which are expensive to collect.
     case host // = 2
     case UNRECOGNIZED(Int)
 
@@ -253,14 +277,17 @@ public nonisolated struct ClusterHealthRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Health.
 public nonisolated struct ClusterHealthResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// One entry per node, in the same order as in NodesResponse.
   public var nodes: [ClusterNodeHealth] = []
 
-  /// Problems that belong to no single node, such as a volume without a usable primary. The cluster is not healthy if there are any.
+  /// Problems that belong to no single node, such as a volume without a usable primary. The cluster is not healthy if
+  /// there are any.
   public var problems: [String] = []
 
   /// Diverged volume data and overdue standby copies.
@@ -271,6 +298,7 @@ public nonisolated struct ClusterHealthResponse: Sendable {
   public init() {}
 }
 
+/// A node and its health report.
 public nonisolated struct ClusterNodeHealth: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -285,6 +313,7 @@ public nonisolated struct ClusterNodeHealth: @unchecked Sendable {
   /// Clears the value of `node`. Subsequent reads from it will return its default value.
   public mutating func clearNode() {_uniqueStorage()._node = nil}
 
+  /// Unset if the node is down or did not respond. The node's status and reason then say why.
   public var health: HealthNodeHealth {
     get {_storage._health ?? HealthNodeHealth()}
     set {_uniqueStorage()._health = newValue}
@@ -307,9 +336,10 @@ public nonisolated struct ClusterNodeOutcome: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node's name.
   public var node: String = String()
 
-  /// Empty if the node succeeded.
+  /// Why the call failed or the node was skipped; empty if the call succeeded.
   public var error: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -317,11 +347,13 @@ public nonisolated struct ClusterNodeOutcome: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.Forget.
 public nonisolated struct ClusterForgetRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of a node that is down or has left.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -329,11 +361,13 @@ public nonisolated struct ClusterForgetRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Forget.
 public nonisolated struct ClusterForgetResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The outcome on each remaining node. Nodes that are down are left out; they forget the node when they return.
   public var nodes: [ClusterNodeOutcome] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -364,6 +398,7 @@ public nonisolated struct ClusterKey: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.Keys.
 public nonisolated struct ClusterKeysRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -374,13 +409,16 @@ public nonisolated struct ClusterKeysRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Keys.
 public nonisolated struct ClusterKeysResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by the number of nodes that encrypt with the key, highest first. Empty if gossip is not encrypted.
   public var keys: [ClusterKey] = []
 
+  /// The outcome on each node. The keys of a node that has an error are not included.
   public var nodes: [ClusterNodeOutcome] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -388,29 +426,37 @@ public nonisolated struct ClusterKeysResponse: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.ChangeKeys.
 public nonisolated struct ClusterChangeKeysRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Required.
   public var change: ClusterChangeKeysRequest.Change = .unknown
 
-  /// The key itself. Only ADD needs it; the other changes can use the fingerprint of an installed key.
+  /// The key itself: 16, 24 or 32 bytes. Only ADD needs it; the other changes can use fingerprint instead.
   public var key: Data = Data()
 
+  /// The fingerprint of an installed key, as in Key.fingerprint. Ignored if key is set.
   public var fingerprint: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
+  /// The action to take on the key.
   public nonisolated enum Change: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
+
+    /// Not valid: the call fails with INVALID_ARGUMENT.
     case unknown // = 0
 
     /// Adds the key for decryption.
     case add // = 1
 
-    /// Uses the key for encryption.
+    /// Uses the key for encryption. Fails unless all nodes that respond have the key.
     case use // = 2
+
+    /// Removes the key. Fails if a node that responds still encrypts with it.
     case remove // = 3
     case UNRECOGNIZED(Int)
 
@@ -451,13 +497,16 @@ public nonisolated struct ClusterChangeKeysRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.ChangeKeys.
 public nonisolated struct ClusterChangeKeysResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The fingerprint of the key that was added, activated or removed.
   public var fingerprint: String = String()
 
+  /// The outcome on each node. A node that has an error may have missed the change.
   public var nodes: [ClusterNodeOutcome] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -465,6 +514,7 @@ public nonisolated struct ClusterChangeKeysResponse: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.Peers.
 public nonisolated struct ClusterPeersRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -475,6 +525,7 @@ public nonisolated struct ClusterPeersRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Peers.
 public nonisolated struct ClusterPeersResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -487,6 +538,7 @@ public nonisolated struct ClusterPeersResponse: Sendable {
   public init() {}
 }
 
+/// A gossip address through which the called node joins the cluster.
 public nonisolated struct ClusterPeer: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -501,9 +553,11 @@ public nonisolated struct ClusterPeer: Sendable {
   /// The name of the node at that address, if known.
   public var node: String = String()
 
-  /// As in Node.
+  /// As in Node. If the node at this address is not known, alive if a live member has the address, and otherwise
+  /// unreachable.
   public var status: String = String()
 
+  /// When the called node last joined through this address; unset if it has not.
   public var lastSuccess: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_lastSuccess ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_lastSuccess = newValue}
@@ -513,6 +567,7 @@ public nonisolated struct ClusterPeer: Sendable {
   /// Clears the value of `lastSuccess`. Subsequent reads from it will return its default value.
   public mutating func clearLastSuccess() {self._lastSuccess = nil}
 
+  /// When the called node last tried to join through this address; unset if it has not.
   public var lastTry: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_lastTry ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_lastTry = newValue}
@@ -525,7 +580,7 @@ public nonisolated struct ClusterPeer: Sendable {
   /// Why the last attempt failed; empty if it succeeded.
   public var lastError: String = String()
 
-  /// Unset if no attempt is scheduled.
+  /// When the next attempt is due; unset if none is scheduled.
   public var nextTry: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_nextTry ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_nextTry = newValue}
@@ -547,6 +602,7 @@ public nonisolated struct ClusterPeer: Sendable {
   fileprivate var _nextTry: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// The request for Cluster.RoundTrips.
 public nonisolated struct ClusterRoundTripsRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -557,11 +613,13 @@ public nonisolated struct ClusterRoundTripsRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.RoundTrips.
 public nonisolated struct ClusterRoundTripsResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// One row for the called node, and one for each other live node that has an API address.
   public var rows: [ClusterRoundTripRow] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -575,11 +633,13 @@ public nonisolated struct ClusterRoundTripRow: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node that took the measurements.
   public var node: String = String()
 
+  /// One entry for each node that has answered a ping, sorted by name.
   public var roundTrips: [ClusterRoundTrip] = []
 
-  /// Why the node has no measurements.
+  /// Why the call to the node failed; empty if it succeeded.
   public var error: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -587,13 +647,16 @@ public nonisolated struct ClusterRoundTripRow: Sendable {
   public init() {}
 }
 
+/// The round-trip time to one node.
 public nonisolated struct ClusterRoundTrip: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node that was pinged.
   public var node: String = String()
 
+  /// The smoothed round-trip time of the gossip pings.
   public var roundTrip: SwiftProtobuf.Google_Protobuf_Duration {
     get {_roundTrip ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_roundTrip = newValue}
@@ -610,6 +673,7 @@ public nonisolated struct ClusterRoundTrip: Sendable {
   fileprivate var _roundTrip: SwiftProtobuf.Google_Protobuf_Duration? = nil
 }
 
+/// The request for Cluster.Status.
 public nonisolated struct ClusterStatusRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -620,11 +684,13 @@ public nonisolated struct ClusterStatusRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Status.
 public nonisolated struct ClusterStatusResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// One entry per node, in the same order as in NodesResponse.
   public var nodes: [ClusterNodeStatus] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -670,6 +736,7 @@ public nonisolated struct ClusterNodeStatus: @unchecked Sendable {
   fileprivate var _storage = _StorageClass.defaultInstance
 }
 
+/// The replication status that a node reports for its store.
 public nonisolated struct ClusterStoreStatus: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -681,9 +748,10 @@ public nonisolated struct ClusterStoreStatus: Sendable {
   /// The number of live entries.
   public var entries: UInt64 = 0
 
-  /// Whether the node has synced with another node since it started.
+  /// Whether the node has synced with another node since it started. Also true if no other node is alive.
   public var synced: Bool = false
 
+  /// The writes in this node's quarantine.
   public var quarantined: [ClusterQuarantined] = []
 
   /// A problem with the node's wall clock; empty if none is known.
@@ -697,6 +765,7 @@ public nonisolated struct ClusterStoreStatus: Sendable {
   public init() {}
 }
 
+/// The latest write that a node has from one origin.
 public nonisolated struct ClusterStoreSeen: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -705,7 +774,8 @@ public nonisolated struct ClusterStoreSeen: Sendable {
   /// The node that made the writes.
   public var origin: String = String()
 
-  /// The timestamp of the latest write: an epoch in the high 5 bits, 42 bits of milliseconds since 1970, and a counter.
+  /// The timestamp of the latest write. From the highest bit to the lowest: a zero bit, a 5-bit epoch, 42 bits of
+  /// milliseconds since 1970, and a 16-bit counter.
   public var stamp: UInt64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -713,14 +783,16 @@ public nonisolated struct ClusterStoreSeen: Sendable {
   public init() {}
 }
 
+/// How far a node is behind on the writes from one origin.
 public nonisolated struct ClusterStoreLag: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node that made the writes.
   public var origin: String = String()
 
-  /// The time of the origin's latest write on this node.
+  /// The time of the origin's latest write on this node; unset if this node has none of its writes.
   public var has: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_has ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_has = newValue}
@@ -730,7 +802,7 @@ public nonisolated struct ClusterStoreLag: Sendable {
   /// Clears the value of `has`. Subsequent reads from it will return its default value.
   public mutating func clearHas() {self._has = nil}
 
-  /// The time of the origin's latest write on any node.
+  /// The time of the origin's latest write on any node that responded.
   public var newest: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_newest ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_newest = newValue}
@@ -754,12 +826,16 @@ public nonisolated struct ClusterQuarantined: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The store bucket that contains the key.
   public var bucket: String = String()
 
+  /// The key that the write sets or deletes.
   public var key: String = String()
 
+  /// The node that made the write.
   public var origin: String = String()
 
+  /// The time in the write's timestamp.
   public var written: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_written ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_written = newValue}
@@ -769,6 +845,8 @@ public nonisolated struct ClusterQuarantined: Sendable {
   /// Clears the value of `written`. Subsequent reads from it will return its default value.
   public mutating func clearWritten() {self._written = nil}
 
+  /// Why the write is held back: its timestamp is after the year 2100, or its node was disconnected for so long that the
+  /// key may have been deleted since.
   public var reason: String = String()
 
   /// A unique ID: origin/stamp, with the stamp in hexadecimal.
@@ -777,10 +855,10 @@ public nonisolated struct ClusterQuarantined: Sendable {
   /// Whether the write deletes the key.
   public var deletes: Bool = false
 
-  /// The size of the value, in bytes.
+  /// The size of the value, in bytes; 0 for a delete.
   public var size: UInt64 = 0
 
-  /// The nodes that hold the write. Set only by Quarantine.
+  /// The nodes that hold the write. Set only by Quarantine and ChangeQuarantine.
   public var nodes: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -790,12 +868,14 @@ public nonisolated struct ClusterQuarantined: Sendable {
   fileprivate var _written: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// The request for Cluster.Converge.
 public nonisolated struct ClusterConvergeRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The timeout. Defaults to ten seconds.
+  /// The timeout. Defaults to ten seconds, and is capped at ten minutes. When it expires, the call succeeds and reports
+  /// the nodes that are still behind.
   public var limit: SwiftProtobuf.Google_Protobuf_Duration {
     get {_limit ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_limit = newValue}
@@ -812,12 +892,13 @@ public nonisolated struct ClusterConvergeRequest: Sendable {
   fileprivate var _limit: SwiftProtobuf.Google_Protobuf_Duration? = nil
 }
 
+/// The response from Cluster.Converge.
 public nonisolated struct ClusterConvergeResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// One for each other node.
+  /// One entry for each other node that has not left, sorted by name.
   public var nodes: [ClusterConvergence] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -825,17 +906,19 @@ public nonisolated struct ClusterConvergeResponse: Sendable {
   public init() {}
 }
 
+/// Whether one node has received the called node's writes.
 public nonisolated struct ClusterConvergence: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node's name.
   public var node: String = String()
 
   /// reached, behind, unreachable, or dead (it will get the writes when it returns).
   public var state: String = String()
 
-  /// Why the state is not reached.
+  /// Why the node may not have the writes yet; empty if the state is reached.
   public var reason: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -843,6 +926,7 @@ public nonisolated struct ClusterConvergence: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.Quarantine.
 public nonisolated struct ClusterQuarantineRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -853,13 +937,16 @@ public nonisolated struct ClusterQuarantineRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Quarantine.
 public nonisolated struct ClusterQuarantineResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by bucket, key and time. Each write appears once, even if several nodes hold it.
   public var writes: [ClusterQuarantined] = []
 
+  /// The outcome on each node. Writes that are held only by a node that has an error are not included.
   public var nodes: [ClusterNodeOutcome] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -867,20 +954,25 @@ public nonisolated struct ClusterQuarantineResponse: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.ChangeQuarantine.
 public nonisolated struct ClusterChangeQuarantineRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Required.
   public var change: ClusterChangeQuarantineRequest.Change = .unknown
 
-  /// The IDs or keys of quarantined writes.
+  /// The IDs or keys of one or more quarantined writes. A key must match exactly one write.
   public var writes: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
+  /// The action to take on the writes.
   public nonisolated enum Change: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
+
+    /// Not valid: the call fails with INVALID_ARGUMENT.
     case unknown // = 0
 
     /// Applies the writes: a node that holds them writes them again with the current time.
@@ -924,14 +1016,16 @@ public nonisolated struct ClusterChangeQuarantineRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.ChangeQuarantine.
 public nonisolated struct ClusterChangeQuarantineResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The writes that were accepted or dropped.
+  /// The writes that the request selected. Check nodes to see whether the change succeeded.
   public var writes: [ClusterQuarantined] = []
 
+  /// For ACCEPT, the outcome on each node that was asked to write again. For DROP, the outcome on every node.
   public var nodes: [ClusterNodeOutcome] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -939,17 +1033,21 @@ public nonisolated struct ClusterChangeQuarantineResponse: Sendable {
   public init() {}
 }
 
+/// The request for Cluster.Schedule.
 public nonisolated struct ClusterScheduleRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node's name. Required.
   public var node: String = String()
 
+  /// Defaults to NONE.
   public var change: ClusterScheduleRequest.Change = .none
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
+  /// The change to the node's scheduling state.
   public nonisolated enum Change: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
 
@@ -1003,12 +1101,13 @@ public nonisolated struct ClusterScheduleRequest: Sendable {
   public init() {}
 }
 
+/// The response from Cluster.Schedule.
 public nonisolated struct ClusterScheduleResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// As in Node.
+  /// The node's scheduling state after the change: cordoned, draining or empty.
   public var scheduling: String = String()
 
   /// The replicas that the node runs, or should run.
@@ -1019,17 +1118,19 @@ public nonisolated struct ClusterScheduleResponse: Sendable {
   public init() {}
 }
 
+/// A replica on the node, and the progress of its move to another node.
 public nonisolated struct ClusterScheduledReplica: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The replica's ID, such as example.redis.0.
   public var id: String = String()
 
   /// The replica's new node; empty if it has none yet.
   public var target: String = String()
 
-  /// Why the replica cannot move automatically.
+  /// Why the replica cannot move automatically; empty if it can.
   public var staysBecause: String = String()
 
   /// The latest status from the new node, or why the replica is not moving.

@@ -22,6 +22,7 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The request for Dashboard.CreateLink.
 public nonisolated struct DashboardCreateLinkRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -35,12 +36,13 @@ public nonisolated struct DashboardCreateLinkRequest: Sendable {
   public init() {}
 }
 
+/// A one-time login link for the dashboard.
 public nonisolated struct DashboardLink: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Valid for five minutes. The link is the dashboard's URL followed by #login=CODE.
+  /// The login code, which is valid for five minutes. The link is the dashboard's URL followed by #login=CODE.
   public var code: String = String()
 
   /// The URL of the published dashboard; empty if it is not published.
@@ -51,12 +53,14 @@ public nonisolated struct DashboardLink: Sendable {
   public init() {}
 }
 
+/// The request for Dashboard.Publish.
 public nonisolated struct DashboardPublishRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// A host name of at most 253 bytes. Empty stops publishing.
+  /// A host name of at most 253 bytes, such as stellar.example.com. It cannot be an IP address or localhost. Empty stops
+  /// publishing. Changing the host name ends the sessions of the published dashboard.
   public var host: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -64,14 +68,16 @@ public nonisolated struct DashboardPublishRequest: Sendable {
   public init() {}
 }
 
+/// The response from Dashboard.Publish.
 public nonisolated struct DashboardPublishResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The dashboard's HTTPS URL; empty if it is no longer published.
   public var url: String = String()
 
-  /// Why the called node's proxy is not serving it.
+  /// Why the called node's proxy is not running; empty unless the proxy has failed.
   public var warning: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -27,9 +27,14 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// Whether a SyncOperation is a live entry or a deleted key.
 public nonisolated enum DatastoreSyncAction: SwiftProtobuf.Enum, Swift.CaseIterable {
   public typealias RawValue = Int
+
+  /// The key exists.
   case set // = 0
+
+  /// The key was deleted.
   case delete // = 1
   case UNRECOGNIZED(Int)
 
@@ -61,6 +66,7 @@ public nonisolated enum DatastoreSyncAction: SwiftProtobuf.Enum, Swift.CaseItera
 
 }
 
+/// The request for Datastore.Info.
 public nonisolated struct DatastoreInfoRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -71,11 +77,13 @@ public nonisolated struct DatastoreInfoRequest: Sendable {
   public init() {}
 }
 
+/// The response from Datastore.Info.
 public nonisolated struct DatastoreInfoResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The package name, stellar.services.datastore.v1.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -83,11 +91,13 @@ public nonisolated struct DatastoreInfoResponse: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.AcquireLock.
 public nonisolated struct DatastoreAcquireLockRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Ignored, because the method always fails.
   public var timeout: SwiftProtobuf.Google_Protobuf_Duration {
     get {_timeout ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_timeout = newValue}
@@ -104,6 +114,7 @@ public nonisolated struct DatastoreAcquireLockRequest: Sendable {
   fileprivate var _timeout: SwiftProtobuf.Google_Protobuf_Duration? = nil
 }
 
+/// The request for Datastore.ReleaseLock.
 public nonisolated struct DatastoreReleaseLockRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -114,11 +125,13 @@ public nonisolated struct DatastoreReleaseLockRequest: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.CreateBucket.
 public nonisolated struct DatastoreCreateBucketRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The bucket's name. Set accepts only names of 1 to 255 bytes.
   public var bucket: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -126,18 +139,22 @@ public nonisolated struct DatastoreCreateBucketRequest: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.Set.
 public nonisolated struct DatastoreSetRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The bucket's name, 1 to 255 bytes. The buckets that Stellar manages are read-only.
   public var bucket: String = String()
 
+  /// 1 to 1024 bytes.
   public var key: String = String()
 
+  /// At most 1 MiB. May be empty.
   public var value: Data = Data()
 
-  /// Waits until the other live nodes have the write, for up to a few seconds.
+  /// Waits up to five seconds for the other live nodes to receive the write. The call succeeds even if they do not.
   public var sync: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -145,6 +162,7 @@ public nonisolated struct DatastoreSetRequest: Sendable {
   public init() {}
 }
 
+/// A key and its value.
 public nonisolated struct DatastoreKeyValue: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -159,13 +177,16 @@ public nonisolated struct DatastoreKeyValue: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.Get.
 public nonisolated struct DatastoreGetRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The call fails with NOT_FOUND if the bucket does not exist.
   public var bucket: String = String()
 
+  /// A key that does not exist is not an error; the response has an empty value.
   public var key: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -173,14 +194,16 @@ public nonisolated struct DatastoreGetRequest: Sendable {
   public init() {}
 }
 
+/// The response from Datastore.Get.
 public nonisolated struct DatastoreGetResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The bucket from the request.
   public var bucket: String = String()
 
-  /// Has no value if the key does not exist.
+  /// The key from the request, and its value. A missing key and an empty value look the same.
   public var data: DatastoreKeyValue {
     get {_data ?? DatastoreKeyValue()}
     set {_data = newValue}
@@ -197,11 +220,13 @@ public nonisolated struct DatastoreGetResponse: Sendable {
   fileprivate var _data: DatastoreKeyValue? = nil
 }
 
+/// The request for Datastore.Search.
 public nonisolated struct DatastoreSearchRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The call fails with NOT_FOUND if the bucket does not exist.
   public var bucket: String = String()
 
   /// The key prefix. `*` and the empty string match all keys.
@@ -212,13 +237,16 @@ public nonisolated struct DatastoreSearchRequest: Sendable {
   public init() {}
 }
 
+/// The response from Datastore.Search.
 public nonisolated struct DatastoreSearchResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The bucket from the request.
   public var bucket: String = String()
 
+  /// The matching entries. The call fails with RESOURCE_EXHAUSTED if their total size exceeds 15 MiB.
   public var data: [DatastoreKeyValue] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -226,18 +254,22 @@ public nonisolated struct DatastoreSearchResponse: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.Delete.
 public nonisolated struct DatastoreDeleteRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The call fails with NOT_FOUND if the bucket does not exist. The buckets that Stellar manages are read-only.
   public var bucket: String = String()
 
+  /// Deleting a key that does not exist is not an error.
   public var key: String = String()
 
+  /// Waits up to five seconds for the other live nodes to receive the delete. The call succeeds even if they do not.
   public var sync: Bool = false
 
-  /// Has no effect: without a tombstone, the next node that still has the key would undo the delete.
+  /// Ignored. A delete always leaves a tombstone, because otherwise a node that still has the key would restore it.
   public var noTombstone: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -245,6 +277,7 @@ public nonisolated struct DatastoreDeleteRequest: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.Backup.
 public nonisolated struct DatastoreBackupRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -255,11 +288,14 @@ public nonisolated struct DatastoreBackupRequest: Sendable {
   public init() {}
 }
 
+/// The response from Datastore.Backup.
 public nonisolated struct DatastoreBackupResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The encrypted backup, to pass to Restore. The call fails with RESOURCE_EXHAUSTED if the backup would exceed 15 MiB
+  /// or 100,000 entries.
   public var data: Data = Data()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -267,11 +303,14 @@ public nonisolated struct DatastoreBackupResponse: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.Restore.
 public nonisolated struct DatastoreRestoreRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// A backup from Backup. The cluster must have the key that encrypted it. Keys that are not in the backup are deleted,
+  /// except in some of the buckets that Stellar manages.
   public var data: Data = Data()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -279,6 +318,7 @@ public nonisolated struct DatastoreRestoreRequest: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.Sync.
 public nonisolated struct DatastoreSyncRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -289,6 +329,7 @@ public nonisolated struct DatastoreSyncRequest: Sendable {
   public init() {}
 }
 
+/// One entry of the store, or one deleted key.
 public nonisolated struct DatastoreSyncOperation: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -300,6 +341,7 @@ public nonisolated struct DatastoreSyncOperation: Sendable {
 
   public var key: String = String()
 
+  /// Empty if the action is DELETE.
   public var value: Data = Data()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -307,13 +349,16 @@ public nonisolated struct DatastoreSyncOperation: Sendable {
   public init() {}
 }
 
+/// The request for Datastore.PeerSync.
 public nonisolated struct DatastorePeerSyncRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of the node to sync with. It cannot be the called node.
   public var id: String = String()
 
+  /// Ignored. The node is looked up by its name.
   public var address: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -23,6 +23,7 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The request for Events.Info.
 public nonisolated struct EventsInfoRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -33,11 +34,13 @@ public nonisolated struct EventsInfoRequest: Sendable {
   public init() {}
 }
 
+/// The response from Events.Info.
 public nonisolated struct EventsInfoResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The package name, stellar.services.events.v1.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -45,11 +48,13 @@ public nonisolated struct EventsInfoResponse: Sendable {
   public init() {}
 }
 
+/// The address of the original Stellar's message server. No method returns it.
 public nonisolated struct EventsEndpoint: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Never set.
   public var address: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -57,6 +62,7 @@ public nonisolated struct EventsEndpoint: Sendable {
   public init() {}
 }
 
+/// The request for Events.Endpoint.
 public nonisolated struct EventsEndpointRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -67,11 +73,13 @@ public nonisolated struct EventsEndpointRequest: Sendable {
   public init() {}
 }
 
+/// The response from Events.Endpoint.
 public nonisolated struct EventsEndpointResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Never set, because the method always fails.
   public var endpoint: EventsEndpoint {
     get {_endpoint ?? EventsEndpoint()}
     set {_endpoint = newValue}
@@ -88,13 +96,14 @@ public nonisolated struct EventsEndpointResponse: Sendable {
   fileprivate var _endpoint: EventsEndpoint? = nil
 }
 
+/// The request for Events.Subscribe.
 public nonisolated struct EventsSubscribeRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Words separated by dots, such as `shop.orders`. `*` matches one word, and a final `>` matches one or more.
-  /// Subscribe to exactly `stellar.services.events.v1` to get the records that `sctl events -f` shows.
+  /// Words separated by dots, such as `shop.orders`, at most 255 bytes. `*` matches one word, and a final `>` matches
+  /// one or more. Subscribe to exactly `stellar.services.events.v1` to get the records that `sctl events -f` shows.
   public var subject: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -102,15 +111,19 @@ public nonisolated struct EventsSubscribeRequest: Sendable {
   public init() {}
 }
 
+/// A published message. Its encoded size, including the subject, is at most 16 KiB.
 public nonisolated struct EventsMessage: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The daemons publish created and deleted apps to stellar.services.application.v1, and DNS records that users create
-  /// or delete to stellar.services.nameserver.v1.
+  /// Words separated by dots, without spaces or wildcards, at most 255 bytes. Clients cannot publish to subjects that
+  /// start with `stellar.services.`. The daemons publish created and deleted apps to stellar.services.application.v1,
+  /// and DNS records that users create or delete to stellar.services.nameserver.v1.
   public var subject: String = String()
 
+  /// The payload, which is delivered unchanged. In the daemons' messages about apps and DNS records, the value is JSON
+  /// rather than protobuf, as in the original Stellar.
   public var data: SwiftProtobuf.Google_Protobuf_Any {
     get {_data ?? SwiftProtobuf.Google_Protobuf_Any()}
     set {_data = newValue}

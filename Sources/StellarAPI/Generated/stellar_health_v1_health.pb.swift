@@ -22,6 +22,7 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The request for Health.Info.
 public nonisolated struct HealthInfoRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -32,11 +33,13 @@ public nonisolated struct HealthInfoRequest: Sendable {
   public init() {}
 }
 
+/// The response from Health.Info.
 public nonisolated struct HealthInfoResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The package name, stellar.services.health.v1.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -44,14 +47,16 @@ public nonisolated struct HealthInfoResponse: Sendable {
   public init() {}
 }
 
+/// A node's report on its host and its daemon.
 public nonisolated struct HealthNodeHealth: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The kernel's name, from uname(2). os_version is its release.
+  /// The kernel's name from uname(2), such as Linux.
   public var osName: String = String()
 
+  /// The kernel's release, as `uname -r` prints it.
   public var osVersion: String = String()
 
   /// When the daemon started.
@@ -64,6 +69,7 @@ public nonisolated struct HealthNodeHealth: Sendable {
   /// Clears the value of `startedAt`. Subsequent reads from it will return its default value.
   public mutating func clearStartedAt() {self._startedAt = nil}
 
+  /// The number of online logical CPUs.
   public var cpus: Int64 = 0
 
   /// MemTotal from /proc/meminfo, in bytes.
@@ -75,23 +81,25 @@ public nonisolated struct HealthNodeHealth: Sendable {
   /// MemTotal minus MemAvailable, in bytes.
   public var memoryUsed: Int64 = 0
 
+  /// The other nodes that this node considers alive, sorted by name.
   public var peers: [HealthPeer] = []
 
   /// The node's current problems, one line each.
   public var problems: [String] = []
 
-  /// Conditions that work but are probably unintended, one line each.
+  /// Conditions that are probably unintended but do not make the node unhealthy, one line each.
   public var warnings: [String] = []
 
   /// The hosts that asked this node to join the cluster, and are waiting for approval.
   public var waiting: [HealthWaitingHost] = []
 
-  /// The daemon's version and commit.
+  /// The daemon's version, followed by its commit in parentheses if that is known.
   public var version: String = String()
 
-  /// The size of the data directory's file system, in bytes.
+  /// The size of the data directory's file system, in bytes; 0 if it cannot be read.
   public var diskTotal: UInt64 = 0
 
+  /// The space on that file system that is available to unprivileged users, in bytes.
   public var diskFree: UInt64 = 0
 
   /// The peers that did not answer this node's last direct ping in time. Other nodes may still reach them.
@@ -104,11 +112,13 @@ public nonisolated struct HealthNodeHealth: Sendable {
   fileprivate var _startedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// A host that has asked to join the cluster, and is waiting for approval.
 public nonisolated struct HealthWaitingHost: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node name that the host asked for.
   public var name: String = String()
 
   /// The host's IP address.
@@ -119,15 +129,19 @@ public nonisolated struct HealthWaitingHost: Sendable {
   public init() {}
 }
 
+/// Another live node.
 public nonisolated struct HealthPeer: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node's name.
   public var id: String = String()
 
+  /// The gRPC address, as host:port; empty if the node advertises none.
   public var address: String = String()
 
+  /// The labels that the node advertises.
   public var labels: Dictionary<String,String> = [:]
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -135,6 +149,7 @@ public nonisolated struct HealthPeer: Sendable {
   public init() {}
 }
 
+/// The response from Health.Health.
 public nonisolated struct HealthHealthResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for

@@ -27,12 +27,13 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// A message from the client: first a start, and then the chunks of each requested blob, in order.
 public nonisolated struct ImagesPushRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Only in the first message.
+  /// Set only in the first message.
   public var start: ImagesPushStart {
     get {_start ?? ImagesPushStart()}
     set {_start = newValue}
@@ -58,22 +59,26 @@ public nonisolated struct ImagesPushRequest: Sendable {
   fileprivate var _start: ImagesPushStart? = nil
 }
 
+/// Describes the image to push.
 public nonisolated struct ImagesPushStart: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The name and tag by which app files refer to the image.
+  /// The name by which app files refer to the image: NAME or NAME:TAG, without a digest. The tag defaults to latest.
   public var name: String = String()
 
-  /// The only app that may use the image. Empty for all apps, which needs the role admin.
+  /// The only app that may use the image. If empty, a name that starts with APP.pushed.stellar/ selects that app.
+  /// Otherwise all apps may use the image, which requires the admin role.
   public var app: String = String()
 
-  /// The OCI descriptor of the image's manifest or index.
+  /// The media type of the image's manifest or index.
   public var mediaType: String = String()
 
+  /// The digest of the manifest or index, such as `sha256:` followed by the hash in hexadecimal.
   public var digest: String = String()
 
+  /// The size of the manifest or index, from 1 byte to 4 MiB.
   public var size: Int64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -81,12 +86,13 @@ public nonisolated struct ImagesPushStart: Sendable {
   public init() {}
 }
 
-/// Has exactly one of its fields.
+/// A message from the daemon. Exactly one field is set.
 public nonisolated struct ImagesPushResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Asks for a blob. The push fails if the client then sends nothing for 60 seconds.
   public var request: ImagesBlobRequest {
     get {_request ?? ImagesBlobRequest()}
     set {_request = newValue}
@@ -120,12 +126,16 @@ public nonisolated struct ImagesBlobRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Counts the requests of a push from 1. The client copies it to PushRequest.id.
   public var id: UInt32 = 0
 
+  /// The blob's digest.
   public var digest: String = String()
 
+  /// The position of the first byte to send; 0 for the whole blob.
   public var offset: Int64 = 0
 
+  /// The size of the whole blob in bytes, including the part before offset.
   public var size: Int64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -133,11 +143,13 @@ public nonisolated struct ImagesBlobRequest: Sendable {
   public init() {}
 }
 
+/// The outcome of a successful push.
 public nonisolated struct ImagesPushResult: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The stored image. Its nodes are the called node and the node with the second copy, if any. Its apps are not set.
   public var image: ImagesImage {
     get {_image ?? ImagesImage()}
     set {_image = newValue}
@@ -147,7 +159,7 @@ public nonisolated struct ImagesPushResult: Sendable {
   /// Clears the value of `image`. Subsequent reads from it will return its default value.
   public mutating func clearImage() {self._image = nil}
 
-  /// Says why the image is on only one node, if the cluster has more.
+  /// Why the image could not be copied to a second node. Empty if it was, or if the cluster has only one node.
   public var warning: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -157,6 +169,7 @@ public nonisolated struct ImagesPushResult: Sendable {
   fileprivate var _image: ImagesImage? = nil
 }
 
+/// The response from Images.Platforms.
 public nonisolated struct ImagesPlatformsResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -170,18 +183,24 @@ public nonisolated struct ImagesPlatformsResponse: Sendable {
   public init() {}
 }
 
+/// An image in the cluster, identified by its name and digest.
 public nonisolated struct ImagesImage: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The full image name. A pushed image is named APP.pushed.stellar/NAME:TAG, or pushed.stellar/NAME:TAG if all apps
+  /// may use it.
   public var name: String = String()
 
+  /// The digest of the image's manifest or index.
   public var digest: String = String()
 
-  /// Bytes of the manifest, configuration and layers, as stored.
+  /// The stored size of the manifest, configuration and layers, in bytes. If the nodes differ, this is the largest size.
   public var size: Int64 = 0
 
+  /// The nodes that have the image. For Delete and Prune, the nodes that it is deleted from. Empty for a pushed image
+  /// that no responding node has.
   public var nodes: [String] = []
 
   /// The apps that run the image, are deploying it, or have it in their history.
@@ -192,11 +211,13 @@ public nonisolated struct ImagesImage: Sendable {
   public init() {}
 }
 
+/// The response from Images.List, Images.Delete and Images.Prune.
 public nonisolated struct ImagesListResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by name and digest. For Delete and Prune, the images that were deleted, or would be in a dry run.
   public var images: [ImagesImage] = []
 
   /// The nodes that did not respond, with the reason.
@@ -207,12 +228,13 @@ public nonisolated struct ImagesListResponse: Sendable {
   public init() {}
 }
 
+/// The request for Images.Delete.
 public nonisolated struct ImagesDeleteRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Without a digest, all images with this name and tag.
+  /// An image name. Without a digest, it selects all images with this name and tag.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -220,12 +242,13 @@ public nonisolated struct ImagesDeleteRequest: Sendable {
   public init() {}
 }
 
+/// The request for Images.Prune.
 public nonisolated struct ImagesPruneRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Only lists the images.
+  /// Lists the images without deleting them.
   public var dryRun: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -233,18 +256,19 @@ public nonisolated struct ImagesPruneRequest: Sendable {
   public init() {}
 }
 
+/// The request for Images.Login.
 public nonisolated struct ImagesLoginRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// HOST or HOST:PORT.
+  /// HOST or HOST:PORT, such as ghcr.io. A cluster can be logged in to at most 100 registries.
   public var registry: String = String()
 
-  /// At most 256 bytes.
+  /// The user name, 1 to 256 bytes.
   public var user: String = String()
 
-  /// At most 16 KiB.
+  /// The password or access token, 1 byte to 16 KiB.
   public var password: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -252,11 +276,13 @@ public nonisolated struct ImagesLoginRequest: Sendable {
   public init() {}
 }
 
+/// The request for Images.Logout.
 public nonisolated struct ImagesLogoutRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// HOST or HOST:PORT. The call fails with NOT_FOUND if the cluster is not logged in to this registry.
   public var registry: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -264,6 +290,7 @@ public nonisolated struct ImagesLogoutRequest: Sendable {
   public init() {}
 }
 
+/// The response from Images.Logins.
 public nonisolated struct ImagesLoginsResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -276,11 +303,13 @@ public nonisolated struct ImagesLoginsResponse: Sendable {
   public init() {}
 }
 
+/// A registry's credentials, without the password.
 public nonisolated struct ImagesLogin: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// HOST or HOST:PORT.
   public var registry: String = String()
 
   public var user: String = String()

@@ -22,6 +22,7 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The request for Jobs.List.
 public nonisolated struct JobsListRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -35,11 +36,13 @@ public nonisolated struct JobsListRequest: Sendable {
   public init() {}
 }
 
+/// The response from Jobs.List.
 public nonisolated struct JobsListResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by app and service. If the caller's login is limited to some apps, only their jobs are listed.
   public var jobs: [JobsJob] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -47,6 +50,7 @@ public nonisolated struct JobsListResponse: Sendable {
   public init() {}
 }
 
+/// A job, or a service that has pre_start steps.
 public nonisolated struct JobsJob: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -61,13 +65,14 @@ public nonisolated struct JobsJob: Sendable {
   /// In cron syntax; empty if the job has no schedule.
   public var schedule: String = String()
 
-  /// Empty for UTC.
+  /// The IANA time zone of the schedule, such as Europe/Berlin; empty for UTC.
   public var timezone: String = String()
 
   /// The node that starts the next run; empty if the job is stopped, and for pre_start.
   public var node: String = String()
 
-  /// When the next scheduled run is due. A time in the past means that the run is late.
+  /// When the next scheduled run is due. A time in the past means that the run is late. Unset if the job has no
+  /// schedule, is stopped, or has a warning.
   public var nextRun: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_nextRun ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_nextRun = newValue}
@@ -77,13 +82,13 @@ public nonisolated struct JobsJob: Sendable {
   /// Clears the value of `nextRun`. Subsequent reads from it will return its default value.
   public mutating func clearNextRun() {self._nextRun = nil}
 
-  /// Why the time of the next run is unknown.
+  /// Why next_run could not be computed, such as a time zone that the called node does not know; otherwise empty.
   public var warning: String = String()
 
-  /// Newest first.
+  /// Newest first. Old runs are deleted when a service has more than 20.
   public var runs: [JobsRun] = []
 
-  /// Whether the job was stopped with `sctl stop`.
+  /// Whether the service has 0 replicas, for example after `sctl stop`.
   public var stopped: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -93,6 +98,7 @@ public nonisolated struct JobsJob: Sendable {
   fileprivate var _nextRun: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// One run of a job or of a pre_start step, including its retries.
 public nonisolated struct JobsRun: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -104,6 +110,7 @@ public nonisolated struct JobsRun: Sendable {
   /// Counts from 1. Runs on both sides of a network partition can have the same number.
   public var number: UInt32 = 0
 
+  /// The node on which the run takes place.
   public var node: String = String()
 
   /// deploy, schedule, manual or pre_start
@@ -112,8 +119,10 @@ public nonisolated struct JobsRun: Sendable {
   /// running, succeeded or failed
   public var state: String = String()
 
+  /// The number of attempts so far, counting from 1.
   public var attempts: UInt32 = 0
 
+  /// When the first attempt started.
   public var startedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_startedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_startedAt = newValue}
@@ -123,7 +132,7 @@ public nonisolated struct JobsRun: Sendable {
   /// Clears the value of `startedAt`. Subsequent reads from it will return its default value.
   public mutating func clearStartedAt() {self._startedAt = nil}
 
-  /// Absent while the state is running.
+  /// When the run finished; unset while the state is running.
   public var finishedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_finishedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_finishedAt = newValue}
@@ -133,7 +142,7 @@ public nonisolated struct JobsRun: Sendable {
   /// Clears the value of `finishedAt`. Subsequent reads from it will return its default value.
   public mutating func clearFinishedAt() {self._finishedAt = nil}
 
-  /// Why the last attempt failed.
+  /// Why the last attempt failed, such as `exited with status 1`; empty if it did not.
   public var reason: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -144,6 +153,7 @@ public nonisolated struct JobsRun: Sendable {
   fileprivate var _finishedAt: SwiftProtobuf.Google_Protobuf_Timestamp? = nil
 }
 
+/// The request for Jobs.Start.
 public nonisolated struct JobsStartRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -157,18 +167,19 @@ public nonisolated struct JobsStartRequest: Sendable {
   public init() {}
 }
 
+/// The request for Jobs.Logs.
 public nonisolated struct JobsLogsRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// As in StartRequest.
+  /// app.service, or app if Jobs.List returns only one entry for it. A service with pre_start steps is accepted too.
   public var name: String = String()
 
   /// The run's number; 0 for the latest run.
   public var run: UInt32 = 0
 
-  /// Only a run on this node; empty for any node.
+  /// Selects only runs on this node; empty for any node.
   public var node: String = String()
 
   /// Keeps streaming until the run has finished.
@@ -179,17 +190,20 @@ public nonisolated struct JobsLogsRequest: Sendable {
   public init() {}
 }
 
+/// The response from Jobs.Logs.
 public nonisolated struct JobsLogsResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The next lines of output, oldest first. If the log is deleted or its node is unreachable, only the last lines are
+  /// returned, without timestamps.
   public var records: [ReplicaLogRecord] = []
 
-  /// Why some of the output is missing.
+  /// Why some of the output is missing; otherwise empty.
   public var warning: String = String()
 
-  /// Set in the last response.
+  /// The run and its state. Set only in the last response.
   public var run: JobsRun {
     get {_run ?? JobsRun()}
     set {_run = newValue}

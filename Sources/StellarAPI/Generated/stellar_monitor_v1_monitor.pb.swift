@@ -22,12 +22,13 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The request for Monitor.Metrics.
 public nonisolated struct MonitorMetricsRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Empty for the called node.
+  /// The name of the node whose metrics to return; empty for the called node.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -35,11 +36,13 @@ public nonisolated struct MonitorMetricsRequest: Sendable {
   public init() {}
 }
 
+/// The response from Monitor.Metrics.
 public nonisolated struct MonitorMetricsResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The metrics in the Prometheus text format. Docs/Reference/Metrics.md lists them.
   public var text: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -47,17 +50,21 @@ public nonisolated struct MonitorMetricsResponse: Sendable {
   public init() {}
 }
 
+/// The request for Monitor.History.
 public nonisolated struct MonitorHistoryRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of the app. Required.
   public var app: String = String()
 
+  /// Defaults to HOUR.
   public var range: MonitorHistoryRequest.Range = .hour
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
+  /// The period that the history covers.
   public nonisolated enum Range: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
 
@@ -99,6 +106,7 @@ public nonisolated struct MonitorHistoryRequest: Sendable {
   public init() {}
 }
 
+/// The response from Monitor.History.
 public nonisolated struct MonitorHistoryResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -107,7 +115,7 @@ public nonisolated struct MonitorHistoryResponse: Sendable {
   /// Oldest first. Steps without data are left out.
   public var points: [MonitorPoint] = []
 
-  /// In seconds.
+  /// The length of a step, in seconds: 15 for HOUR, and 300 for DAY.
   public var step: UInt32 = 0
 
   /// The nodes whose data is not included.
@@ -118,33 +126,36 @@ public nonisolated struct MonitorHistoryResponse: Sendable {
   public init() {}
 }
 
-/// The averages of one step.
+/// An app's resource use and requests during one step. The values are averages, except for the latency fields.
 public nonisolated struct MonitorPoint: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Seconds since 1970.
+  /// The start of the step, in seconds since 1970.
   public var time: Int64 = 0
 
-  /// Cores.
+  /// The CPU use of all replicas, in cores.
   public var cpu: Double = 0
 
-  /// Bytes.
+  /// The memory use of all replicas in bytes, excluding reclaimable page cache.
   public var memory: Double = 0
 
-  /// Per second.
+  /// HTTP requests through the proxy, per second.
   public var requests: Double = 0
 
   /// Responses with a 5xx status, per second.
   public var errors: Double = 0
 
-  /// The number of requests in each bucket of stellar_http_request_duration_seconds; not cumulative. Empty without requests.
+  /// The number of requests in each bucket of stellar_http_request_duration_seconds; not cumulative. The last bucket
+  /// counts requests that took more than 10 seconds. Empty if there were no requests. WebSocket connections are not
+  /// counted.
   public var latencyBuckets: [UInt64] = []
 
-  /// In seconds, estimated from the buckets.
+  /// The median latency in seconds, estimated from the buckets; 0 if latency_buckets is empty.
   public var latencyP50: Double = 0
 
+  /// The 95th percentile of the latency in seconds, estimated from the buckets; 0 if latency_buckets is empty.
   public var latencyP95: Double = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -152,11 +163,13 @@ public nonisolated struct MonitorPoint: Sendable {
   public init() {}
 }
 
+/// The response from Monitor.Risks.
 public nonisolated struct MonitorRisksResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The services, followed by the volumes. If the caller's login is limited to some apps, only their risks are listed.
   public var risks: [MonitorRisk] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -164,6 +177,7 @@ public nonisolated struct MonitorRisksResponse: Sendable {
   public init() {}
 }
 
+/// A service or a volume that the failure of a single node would affect.
 public nonisolated struct MonitorRisk: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -172,12 +186,14 @@ public nonisolated struct MonitorRisk: Sendable {
   /// The node whose failure has this effect.
   public var node: String = String()
 
-  /// A service or a volume.
+  /// The name of the service or volume.
   public var subject: String = String()
 
-  /// For a service, interrupted (it restarts on another node) or down. For a volume, lost or stale (it has an older copy).
+  /// For a service, interrupted (it restarts on another node) or down (it cannot be rescheduled). For a volume, stale
+  /// (another live node has an older copy) or lost (no other live node has a copy).
   public var effect: String = String()
 
+  /// A human-readable explanation of the effect, or advice on what to do.
   public var detail: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -185,14 +201,16 @@ public nonisolated struct MonitorRisk: Sendable {
   public init() {}
 }
 
+/// The response from Monitor.Alerts.
 public nonisolated struct MonitorAlertsResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The most severe first. Includes those that are too new to have been sent.
+  /// The most severe first. Includes alerts that are too new to have been sent.
   public var alerts: [MonitorAlert] = []
 
+  /// The receivers that alerts are sent to. A cluster can have at most 16.
   public var receivers: [MonitorReceiver] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -200,12 +218,13 @@ public nonisolated struct MonitorAlertsResponse: Sendable {
   public init() {}
 }
 
+/// A current problem in the cluster.
 public nonisolated struct MonitorAlert: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Such as node_down. Docs/Reference/Metrics.md lists them.
+  /// The type of the alert, such as node_down. Docs/Reference/Metrics.md lists them.
   public var kind: String = String()
 
   /// The node, app, service, volume or host name that has the problem.
@@ -214,12 +233,13 @@ public nonisolated struct MonitorAlert: Sendable {
   /// critical, warning or info.
   public var severity: String = String()
 
+  /// A human-readable description of the problem.
   public var summary: String = String()
 
   /// The command that shows more, or fixes the problem.
   public var hint: String = String()
 
-  /// Empty if it is not about an app.
+  /// The app that has the problem; empty if the alert is not about an app.
   public var app: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -233,12 +253,13 @@ public nonisolated struct MonitorReceiver: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The host name from the URL. Further receivers on the same host get a suffix: `_2`, `_3` and so on.
   public var name: String = String()
 
   /// json, slack, ntfy or heartbeat.
   public var format: String = String()
 
-  /// Why the last delivery failed; empty if it did not.
+  /// The first error since deliveries started to fail; empty if the last delivery succeeded.
   public var error: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -246,15 +267,17 @@ public nonisolated struct MonitorReceiver: Sendable {
   public init() {}
 }
 
+/// The request for Monitor.AddReceiver.
 public nonisolated struct MonitorAddReceiverRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// An http or https URL of at most 2048 bytes.
+  /// An http or https URL of at most 2048 bytes. Any node may send alerts, so a loopback host is not accepted.
   public var url: String = String()
 
-  /// As in Receiver. Empty detects Slack and ntfy by the host name, and otherwise means json.
+  /// json, slack, ntfy or heartbeat. If empty, the format is slack for hooks.slack.com, ntfy for a host name that starts
+  /// with `ntfy.`, and otherwise json.
   public var format: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -262,11 +285,13 @@ public nonisolated struct MonitorAddReceiverRequest: Sendable {
   public init() {}
 }
 
+/// The request for Monitor.DeleteReceiver and Monitor.TestReceiver.
 public nonisolated struct MonitorReceiverRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The receiver's name, as in Receiver.name.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

@@ -22,15 +22,32 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The type of a DNS record.
 public nonisolated enum NameserverRecordType: SwiftProtobuf.Enum, Swift.CaseIterable {
   public typealias RawValue = Int
+
+  /// No type. Create rejects it, and Delete takes it to mean all types.
   case unknown // = 0
+
+  /// An IPv4 address, such as `10.0.0.5`.
   case a // = 1
+
+  /// An alias. The value is the DNS name of the target.
   case cname // = 2
+
+  /// A mail server. The value is an optional preference (default 0) and a host name, such as `10 mail.stellar`.
   case mx // = 3
+
+  /// Text of up to 4096 bytes.
   case txt // = 4
+
+  /// The location of a service (RFC 2782). The value is the DNS name of the target, and `srv` has the port.
   case srv // = 5
+
+  /// An IPv6 address, such as `fd00::5`.
   case aaaa // = 6
+
+  /// A CA that may issue certificates (RFC 8659). The value has the form `0 issue "letsencrypt.org"`.
   case caa // = 7
   case UNRECOGNIZED(Int)
 
@@ -95,6 +112,7 @@ public nonisolated struct NameserverInfoResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Always `stellar.services.nameserver.v1`.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -102,18 +120,24 @@ public nonisolated struct NameserverInfoResponse: Sendable {
   public init() {}
 }
 
+/// A DNS record that a user added, or that Stellar generated for a replica.
 public nonisolated struct NameserverRecord: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Required. Determines the format of `value`.
   public var type: NameserverRecordType = .unknown
 
+  /// The DNS name, such as `www.example.stellar`. It can start with the wildcard `*.`. In Create, it defaults to the
+  /// request's name.
   public var name: String = String()
 
+  /// The record's data. RecordType describes the format for each type.
   public var value: String = String()
 
-  /// For SRV: stellar.io/services/nameserver/types.SRVOptions, as JSON.
+  /// The SRV options in the original Stellar's format: JSON with the type URL
+  /// `stellar.io/services/nameserver/types.SRVOptions`. Create ignores this field if `srv` is set.
   public var options: SwiftProtobuf.Google_Protobuf_Any {
     get {_options ?? SwiftProtobuf.Google_Protobuf_Any()}
     set {_options = newValue}
@@ -123,10 +147,10 @@ public nonisolated struct NameserverRecord: Sendable {
   /// Clears the value of `options`. Subsequent reads from it will return its default value.
   public mutating func clearOptions() {self._options = nil}
 
-  /// The time to live, in seconds.
+  /// How long clients may cache the record, in seconds. The default, 0, disables caching.
   public var ttl: UInt32 = 0
 
-  /// The same as options, for clients that cannot decode the original Stellar's types.
+  /// The options of an SRV record; ignored for other types. DNS serves an SRV record only if this or `options` is set.
   public var srv: NameserverSRVOptions {
     get {_srv ?? NameserverSRVOptions()}
     set {_srv = newValue}
@@ -144,19 +168,27 @@ public nonisolated struct NameserverRecord: Sendable {
   fileprivate var _srv: NameserverSRVOptions? = nil
 }
 
+/// The fields of an SRV record other than its target. DNS serves the record as `_SERVICE._PROTOCOL.NAME`. If the
+/// record's name already starts with an underscore, it is served under that name instead.
 public nonisolated struct NameserverSRVOptions: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The service name, without the leading underscore.
   public var service: String = String()
 
+  /// The protocol, without the leading underscore, such as tcp, udp or http. Empty means tcp. An http record is also
+  /// served under `_tcp`.
   public var `protocol`: String = String()
 
+  /// The target's priority, from 0 to 65535. Clients try lower values first.
   public var priority: UInt32 = 0
 
+  /// The target's relative weight among targets of the same priority, from 0 to 65535.
   public var weight: UInt32 = 0
 
+  /// The service's port on the target, from 0 to 65535.
   public var port: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -169,9 +201,10 @@ public nonisolated struct NameserverLookupRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The exact name, such as `shop.web.0.stellar`. Case is ignored, and wildcards are not expanded.
   public var query: String = String()
 
-  /// Return the options of SRV records in srv only, not in options.
+  /// If true, SRV records have their options only in `srv`. Otherwise, they are also in `options`.
   public var typed: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -184,8 +217,10 @@ public nonisolated struct NameserverLookupResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The request's `query`, unchanged.
   public var name: String = String()
 
+  /// Empty if the name has no records. Records that users added hide a replica's records of the same name.
   public var records: [NameserverRecord] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -198,7 +233,7 @@ public nonisolated struct NameserverListRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Return the options of SRV records in srv only, not in options.
+  /// If true, SRV records have their options only in `srv`. Otherwise, they are also in `options`.
   public var typed: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -211,6 +246,7 @@ public nonisolated struct NameserverListResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by name.
   public var records: [NameserverRecord] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -224,8 +260,11 @@ public nonisolated struct NameserverCreateRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The DNS name, up to 253 bytes. It must be in a private domain, such as `.stellar` or `.internal`, unless the daemon
+  /// runs with `--foreign-records`.
   public var name: String = String()
 
+  /// The new records; at least one. To remove a name, call Delete.
   public var records: [NameserverRecord] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -238,8 +277,11 @@ public nonisolated struct NameserverDeleteRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The type of the records to delete. UNKNOWN deletes all types.
   public var type: NameserverRecordType = .unknown
 
+  /// The name that was passed to Create, in any case. An unknown name is not an error. The records of replicas cannot be
+  /// deleted.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -252,6 +294,7 @@ public nonisolated struct NameserverAskRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The DNS name to resolve, inside or outside the cluster.
   public var name: String = String()
 
   /// The record type, such as A or SRV. Defaults to A.
@@ -265,17 +308,22 @@ public nonisolated struct NameserverAskRequest: Sendable {
   public init() {}
 }
 
+/// A record from the answer section of a DNS response.
 public nonisolated struct NameserverAnswer: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The record's name, which can differ from the requested name after a CNAME record.
   public var name: String = String()
 
+  /// The time to live, in seconds.
   public var ttl: UInt32 = 0
 
+  /// The record type, such as A or SRV. A type that Stellar has no name for appears as a number, such as TYPE65.
   public var type: String = String()
 
+  /// The record's data, in zone file format (RFC 1035, section 5).
   public var value: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -291,6 +339,7 @@ public nonisolated struct NameserverAskResponse: Sendable {
   /// The response code, such as NOERROR or NXDOMAIN.
   public var code: String = String()
 
+  /// In the order of the DNS response.
   public var answers: [NameserverAnswer] = []
 
   /// The source of the answer, or why there is none.

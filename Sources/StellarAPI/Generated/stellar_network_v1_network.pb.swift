@@ -37,6 +37,7 @@ public nonisolated struct NetworkInfoResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Always `stellar.services.network.v1`.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -49,6 +50,7 @@ public nonisolated struct NetworkAllocateSubnetRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Required. The node's name. A node other than the called one must already have a subnet.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -61,8 +63,10 @@ public nonisolated struct NetworkAllocateSubnetResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node's subnet, such as `172.16.4.0/22`.
   public var subnetCidr: String = String()
 
+  /// The node name from the request.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -75,6 +79,7 @@ public nonisolated struct NetworkGetSubnetRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Required. The name of any node of the cluster.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -87,6 +92,7 @@ public nonisolated struct NetworkGetSubnetResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The node's subnet, such as `172.16.4.0/22`.
   public var subnetCidr: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -94,6 +100,7 @@ public nonisolated struct NetworkGetSubnetResponse: Sendable {
   public init() {}
 }
 
+/// The fields are ignored, because DeallocateSubnet is not implemented.
 public nonisolated struct NetworkDeallocateSubnetRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -108,13 +115,16 @@ public nonisolated struct NetworkDeallocateSubnetRequest: Sendable {
   public init() {}
 }
 
+/// A part of the cluster's network that one node can claim for its containers.
 public nonisolated struct NetworkSubnet: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The subnet, such as `172.16.4.0/22`.
   public var cidr: String = String()
 
+  /// The address of the node's bridge: the network address plus one, such as `172.16.4.1`.
   public var gateway: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -122,6 +132,7 @@ public nonisolated struct NetworkSubnet: Sendable {
   public init() {}
 }
 
+/// The field is ignored, because Configure is not implemented.
 public nonisolated struct NetworkConfigureRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -148,6 +159,7 @@ public nonisolated struct NetworkSubnetsResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by address. To see which node has which subnet, call Overview.
   public var subnets: [NetworkSubnet] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -160,10 +172,14 @@ public nonisolated struct NetworkAllocateIPRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The container's ID: 1 to 76 letters, digits, dots, underscores or hyphens, not starting with a dot or a hyphen. A
+  /// container that already has an address keeps it.
   public var id: String = String()
 
+  /// Ignored. The address always comes from the called node's subnet.
   public var subnetCidr: String = String()
 
+  /// Required. Must be the name of the called node.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -176,8 +192,10 @@ public nonisolated struct NetworkAllocateIPResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The container's IPv4 address, without a prefix length.
   public var ip: String = String()
 
+  /// The name of the called node.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -190,8 +208,10 @@ public nonisolated struct NetworkGetIPRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The container's ID, such as `shop.web.0`.
   public var id: String = String()
 
+  /// The name of the called node. With any other value, the response is empty.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -204,6 +224,7 @@ public nonisolated struct NetworkGetIPResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The container's IPv4 address, without a prefix length; empty if it has none on the called node.
   public var ip: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -216,10 +237,13 @@ public nonisolated struct NetworkReleaseIPRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The container's ID. It is not an error if the container has no address.
   public var id: String = String()
 
+  /// Ignored. The address is looked up by `id`.
   public var ip: String = String()
 
+  /// The name of the called node. With any other value, the call succeeds but releases nothing.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -232,8 +256,11 @@ public nonisolated struct NetworkAddRouteRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The destination IPv4 network, such as `10.8.0.0/24`. An existing route to it is replaced. It cannot contain a
+  /// node's address, or overlap a node's subnet, the nodes' own network or a reserved range such as loopback.
   public var cidr: String = String()
 
+  /// The IPv4 address of the next hop.
   public var target: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -246,8 +273,10 @@ public nonisolated struct NetworkDeleteRouteRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The route's destination, as passed to AddRoute. It is not an error if there is no such route.
   public var cidr: String = String()
 
+  /// Ignored. The route is looked up by `cidr`.
   public var target: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -255,13 +284,16 @@ public nonisolated struct NetworkDeleteRouteRequest: Sendable {
   public init() {}
 }
 
+/// A route to a node's subnet, or a static route.
 public nonisolated struct NetworkRoute: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The destination network, such as `172.16.4.0/22`.
   public var cidr: String = String()
 
+  /// The IPv4 address of the node that has the subnet, or the next hop of a static route.
   public var target: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -274,6 +306,7 @@ public nonisolated struct NetworkRoutesResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by destination.
   public var routes: [NetworkRoute] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -303,24 +336,25 @@ public nonisolated struct NetworkPortsResponse: Sendable {
   public init() {}
 }
 
+/// A port or port range that a service publishes on the nodes.
 public nonisolated struct NetworkServicePort: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// As in the app file: 8080:80
+  /// The port mapping as in the app file, such as `8080:80`.
   public var port: String = String()
 
-  /// app.service
+  /// The service that publishes the port, as `app.service`.
   public var service: String = String()
 
-  /// host or mesh
+  /// `mesh` if every node opens the port, or `host` if only the nodes that run a replica do.
   public var mode: String = String()
 
-  /// The nodes that publish the port; empty for all nodes.
+  /// In host mode, the nodes that publish the port, sorted by name. Empty in mesh mode.
   public var nodes: [String] = []
 
-  /// The number of running replicas behind the port.
+  /// The number of the service's replicas that get traffic, on all nodes.
   public var replicas: UInt32 = 0
 
   /// Why the called node failed to publish the port; empty if there is no problem.
@@ -352,11 +386,13 @@ public nonisolated struct NetworkOverviewResponse: Sendable {
   /// The network that is divided into one subnet per node.
   public var network: String = String()
 
-  /// routes, vxlan or wireguard.
+  /// How the called node reaches containers on other nodes: routes, vxlan or wireguard.
   public var overlay: String = String()
 
+  /// The VXLAN network identifier; 0 unless the overlay is vxlan.
   public var vxlanID: UInt32 = 0
 
+  /// The UDP port for VXLAN traffic; 0 unless the overlay is vxlan.
   public var vxlanPort: UInt32 = 0
 
   /// The MTU between nodes, in bytes; 0 if only the network interface limits it.
@@ -385,10 +421,13 @@ public nonisolated struct NetworkClaim: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The name of the node that claims the subnet.
   public var node: String = String()
 
+  /// The subnet, such as `172.16.4.0/22`.
   public var cidr: String = String()
 
+  /// The address of the node's bridge: the network address plus one, such as `172.16.4.1`.
   public var gateway: String = String()
 
   /// held; confirming (the called node's own claim, which has not reached all nodes yet); or disputed (an older claim
@@ -398,6 +437,7 @@ public nonisolated struct NetworkClaim: Sendable {
   /// For a disputed claim: the node that has the older claim.
   public var holder: String = String()
 
+  /// When the node made the claim.
   public var claimed: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_claimed ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_claimed = newValue}
@@ -407,10 +447,10 @@ public nonisolated struct NetworkClaim: Sendable {
   /// Clears the value of `claimed`. Subsequent reads from it will return its default value.
   public mutating func clearClaimed() {self._claimed = nil}
 
-  /// The host's address, as the node reports it.
+  /// The host's IPv4 address; empty if the node has not reported it yet.
   public var address: String = String()
 
-  /// The node's overlay.
+  /// The node's overlay: routes, vxlan or wireguard. Empty if the node has not reported it yet.
   public var overlay: String = String()
 
   /// The route from the called node to this subnet. Unset for its own subnet, and while the address is unknown.
@@ -437,8 +477,10 @@ public nonisolated struct NetworkRouteState: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The destination network, such as `172.16.4.0/22`.
   public var cidr: String = String()
 
+  /// The IPv4 address of the next hop.
   public var gateway: String = String()
 
   /// Why the route is missing from the kernel; empty if it is installed.

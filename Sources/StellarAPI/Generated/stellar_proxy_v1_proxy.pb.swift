@@ -33,7 +33,7 @@ public nonisolated struct ProxyLogsRequest: Sendable {
   /// Keeps the stream open and sends new requests.
   public var follow: Bool = false
 
-  /// How many past requests to send, at most 10000.
+  /// How many past requests to send, at most 10000. The default, 0, sends none.
   public var last: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -46,6 +46,7 @@ public nonisolated struct ProxyLogsResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Up to 100 requests, oldest first.
   public var entries: [ProxyLogEntry] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -53,6 +54,7 @@ public nonisolated struct ProxyLogsResponse: Sendable {
   public init() {}
 }
 
+/// One HTTP request in the proxy's access log.
 public nonisolated struct ProxyLogEntry: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -71,19 +73,22 @@ public nonisolated struct ProxyLogEntry: Sendable {
   /// The client's IP address.
   public var client: String = String()
 
+  /// The HTTP method, such as GET.
   public var method: String = String()
 
+  /// The Host header in lower case, without the port.
   public var host: String = String()
 
-  /// Without the query string.
+  /// The URL path without the query string, truncated to 1024 characters.
   public var path: String = String()
 
-  /// 0 or 499 if the client disconnected first.
+  /// The HTTP status code; 0 or 499 if the client disconnected first.
   public var status: UInt32 = 0
 
-  /// The size of the response body.
+  /// The size of the response body, in bytes.
   public var bytes: UInt64 = 0
 
+  /// How long the proxy took to handle the request.
   public var duration: SwiftProtobuf.Google_Protobuf_Duration {
     get {_duration ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_duration = newValue}
@@ -109,7 +114,7 @@ public nonisolated struct ProxySetCertificateRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// www.example.org, or *.example.org.
+  /// The host name, such as `www.example.org` or `*.example.org`.
   public var host: String = String()
 
   /// The chain and the private key, in PEM. Absent: deletes the certificate.
@@ -144,6 +149,7 @@ public nonisolated struct ProxyInfoResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Always `stellar.services.proxy.v1`.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -176,6 +182,7 @@ public nonisolated struct ProxyBackendResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by `host`.
   public var backends: [ProxyBackend] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -183,13 +190,16 @@ public nonisolated struct ProxyBackendResponse: Sendable {
   public init() {}
 }
 
+/// A route of the proxy, and the replicas that serve it.
 public nonisolated struct ProxyBackend: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The host name, followed by the path prefix if the endpoint has one, such as `shop.example.com/api`.
   public var host: String = String()
 
+  /// The replicas that get requests; empty if none is ready.
   public var upstreams: [ProxyUpstream] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -197,14 +207,17 @@ public nonisolated struct ProxyBackend: Sendable {
   public init() {}
 }
 
+/// A replica that the proxy forwards requests to.
 public nonisolated struct ProxyUpstream: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Such as `http://172.16.0.2:8080`.
+  /// The replica's address and port, such as `http://172.16.0.2:8080`. The scheme is always `http`, even if the replica
+  /// uses HTTPS.
   public var address: String = String()
 
+  /// How long the called node took to connect to the replica during this call. Absent unless the status is "up".
   public var latency: SwiftProtobuf.Google_Protobuf_Duration {
     get {_latency ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_latency = newValue}
@@ -214,7 +227,7 @@ public nonisolated struct ProxyUpstream: Sendable {
   /// Clears the value of `latency`. Subsequent reads from it will return its default value.
   public mutating func clearLatency() {self._latency = nil}
 
-  /// "up", or the reason why the replica is down.
+  /// "up" if the replica accepted a connection. Otherwise the reason, such as "cannot connect".
   public var status: String = String()
 
   /// The number of requests in flight through the called node's proxy.
@@ -242,6 +255,7 @@ public nonisolated struct ProxyConfigResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The configuration in Caddy's JSON format, without private keys.
   public var json: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -264,6 +278,7 @@ public nonisolated struct ProxyCertificatesResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by host name.
   public var certificates: [ProxyCertificate] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -271,6 +286,7 @@ public nonisolated struct ProxyCertificatesResponse: Sendable {
   public init() {}
 }
 
+/// The state of an HTTPS host name's certificate on the called node.
 public nonisolated struct ProxyCertificate: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -282,6 +298,7 @@ public nonisolated struct ProxyCertificate: Sendable {
   /// Such as `CN=R11,O=Let's Encrypt,C=US`; empty if there is no certificate yet.
   public var issuer: String = String()
 
+  /// Absent if there is no certificate yet.
   public var expiresAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_expiresAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_expiresAt = newValue}
@@ -291,7 +308,7 @@ public nonisolated struct ProxyCertificate: Sendable {
   /// Clears the value of `expiresAt`. Subsequent reads from it will return its default value.
   public mutating func clearExpiresAt() {self._expiresAt = nil}
 
-  /// Why the latest order failed.
+  /// Why the latest order failed, or why the user's certificate files cannot be used; empty if there is no problem.
   public var problem: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -325,12 +342,16 @@ public nonisolated struct ProxyStatusResponse: Sendable {
   /// Why the proxy is not running, or a problem with the running proxy.
   public var reason: String = String()
 
+  /// The process ID of Caddy; 0 unless the state is running.
   public var pid: Int32 = 0
 
+  /// The node's configured port for HTTP. It is set even if the proxy is not running.
   public var httpPort: UInt32 = 0
 
+  /// The node's configured port for HTTPS. It is set even if the proxy is not running.
   public var httpsPort: UInt32 = 0
 
+  /// The routes of all apps, sorted by name. The request's `app` does not filter them.
   public var hosts: [ProxyHost] = []
 
   /// The version of the running Caddy, such as 2.6.2.
@@ -341,15 +362,19 @@ public nonisolated struct ProxyStatusResponse: Sendable {
   public init() {}
 }
 
+/// A host name, or a path on it, that the proxy serves.
 public nonisolated struct ProxyHost: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The host name, followed by the path prefix if the endpoint has one, such as `shop.example.com/api`.
   public var name: String = String()
 
+  /// The app that owns the host name.
   public var app: String = String()
 
+  /// Whether the proxy serves the host over HTTPS.
   public var tls: Bool = false
 
   /// The number of replicas that get requests.

@@ -22,14 +22,29 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// How the proxy chooses a replica for a request. ROUND_ROBIN, IP_HASH and URI_HASH work only with up to 24 replicas.
 public nonisolated enum RadiantPolicy: SwiftProtobuf.Enum, Swift.CaseIterable {
   public typealias RawValue = Int
+
+  /// Chooses a replica at random. This is the default.
   case random // = 0
+
+  /// Chooses the replica with the fewest active requests.
   case leastConn // = 1
+
+  /// Chooses each replica in turn.
   case roundRobin // = 2
+
+  /// Not supported. A request that uses it is rejected.
   case first // = 3
+
+  /// Chooses by a hash of the client's IP address, so that a client keeps its replica.
   case ipHash // = 4
+
+  /// Chooses by a hash of the request URI.
   case uriHash // = 5
+
+  /// Not supported. A request that uses it is rejected.
   case header // = 6
   case UNRECOGNIZED(Int)
 
@@ -76,6 +91,7 @@ public nonisolated enum RadiantPolicy: SwiftProtobuf.Enum, Swift.CaseIterable {
 
 }
 
+/// Not supported: a request that contains this message is rejected. Use the service's `health_check` in the app file.
 public nonisolated struct RadiantHealthCheck: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -109,31 +125,38 @@ public nonisolated struct RadiantHealthCheck: Sendable {
   fileprivate var _healthCheckTimeout: SwiftProtobuf.Google_Protobuf_Duration? = nil
 }
 
+/// The proxy settings of an HTTP endpoint, in the original Stellar's format. Newer settings exist only in the app file.
 public nonisolated struct RadiantServer: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Ignored, and never set in responses. The host name is in Endpoint.host.
   public var host: String {
     get {_storage._host}
     set {_uniqueStorage()._host = newValue}
   }
 
+  /// The path prefix to serve, such as `/api`, up to 256 bytes. Empty serves all paths.
   public var path: String {
     get {_storage._path}
     set {_uniqueStorage()._path = newValue}
   }
 
+  /// If true, the proxy obtains a certificate, serves HTTPS and redirects HTTP.
   public var tls: Bool {
     get {_storage._tls}
     set {_uniqueStorage()._tls = newValue}
   }
 
+  /// The load balancing policy. Defaults to RANDOM.
   public var policy: RadiantPolicy {
     get {_storage._policy}
     set {_uniqueStorage()._policy = newValue}
   }
 
+  /// How long to wait for a replica's response headers before responding with 504, from 1 ms to 24 hours. Absent means
+  /// no timeout.
   public var timeouts: SwiftProtobuf.Google_Protobuf_Duration {
     get {_storage._timeouts ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_uniqueStorage()._timeouts = newValue}
@@ -143,11 +166,13 @@ public nonisolated struct RadiantServer: @unchecked Sendable {
   /// Clears the value of `timeouts`. Subsequent reads from it will return its default value.
   public mutating func clearTimeouts() {_uniqueStorage()._timeouts = nil}
 
+  /// Must be empty. The upstreams are always the service's replicas.
   public var upstreams: [String] {
     get {_storage._upstreams}
     set {_uniqueStorage()._upstreams = newValue}
   }
 
+  /// Must be absent. Use the service's `health_check` in the app file.
   public var healthCheck: RadiantHealthCheck {
     get {_storage._healthCheck ?? RadiantHealthCheck()}
     set {_uniqueStorage()._healthCheck = newValue}
@@ -157,26 +182,33 @@ public nonisolated struct RadiantServer: @unchecked Sendable {
   /// Clears the value of `healthCheck`. Subsequent reads from it will return its default value.
   public mutating func clearHealthCheck() {_uniqueStorage()._healthCheck = nil}
 
+  /// If true, the certificates of HTTPS replicas are not verified. This needs `upstream: https`, which only the app file
+  /// can set, so leave it false in requests.
   public var insecureSkipVerify: Bool {
     get {_storage._insecureSkipVerify}
     set {_uniqueStorage()._insecureSkipVerify = newValue}
   }
 
+  /// Has no effect, and is never set in responses. It must be empty, `transparent` or `websocket`.
   public var preset: String {
     get {_storage._preset}
     set {_uniqueStorage()._preset = newValue}
   }
 
+  /// Headers to set in requests to replicas, by header name. Empty in responses unless the caller has at least the
+  /// deploy role for the app.
   public var proxyUpstreamHeaders: Dictionary<String,String> {
     get {_storage._proxyUpstreamHeaders}
     set {_uniqueStorage()._proxyUpstreamHeaders = newValue}
   }
 
+  /// The maximum size of a request body, such as `10MB`. Larger requests get 413. Empty means no limit.
   public var limits: String {
     get {_storage._limits}
     set {_uniqueStorage()._limits = newValue}
   }
 
+  /// How long to keep trying to connect to a replica for one request, up to 24 hours. Absent means 5 seconds.
   public var proxyTryDuration: SwiftProtobuf.Google_Protobuf_Duration {
     get {_storage._proxyTryDuration ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_uniqueStorage()._proxyTryDuration = newValue}
@@ -186,6 +218,7 @@ public nonisolated struct RadiantServer: @unchecked Sendable {
   /// Clears the value of `proxyTryDuration`. Subsequent reads from it will return its default value.
   public mutating func clearProxyTryDuration() {_uniqueStorage()._proxyTryDuration = nil}
 
+  /// How long to avoid a replica after it fails, up to 24 hours. If absent, failed replicas are not avoided.
   public var proxyFailTimeout: SwiftProtobuf.Google_Protobuf_Duration {
     get {_storage._proxyFailTimeout ?? SwiftProtobuf.Google_Protobuf_Duration()}
     set {_uniqueStorage()._proxyFailTimeout = newValue}

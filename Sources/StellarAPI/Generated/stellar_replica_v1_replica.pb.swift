@@ -33,7 +33,7 @@ public nonisolated struct ReplicaUsageRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// As in LogsRequest; empty for all replicas.
+  /// Each is app, app.service or app.service.replica. Empty selects all replicas.
   public var names: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -56,14 +56,16 @@ public nonisolated struct ReplicaUsageResponse: Sendable {
   public init() {}
 }
 
+/// The resource usage of one running replica.
 public nonisolated struct ReplicaUsage: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// app.service.replica
+  /// The replica's ID, such as `shop.web.0`.
   public var replica: String = String()
 
+  /// The name of the node that runs the replica.
   public var node: String = String()
 
   /// The time of the measurement on the node's monotonic clock, in nanoseconds.
@@ -72,13 +74,13 @@ public nonisolated struct ReplicaUsage: Sendable {
   /// CPU time since the start of the container, in nanoseconds.
   public var cpu: UInt64 = 0
 
-  /// In bytes.
+  /// The memory in use, in bytes, not counting inactive file cache.
   public var memory: UInt64 = 0
 
-  /// In bytes; 0 if there is no limit.
+  /// The memory limit, in bytes; 0 if there is no limit.
   public var memoryLimit: UInt64 = 0
 
-  /// Processes and threads.
+  /// The number of processes and threads.
   public var processes: UInt64 = 0
 
   /// Network bytes received since the container started.
@@ -167,15 +169,16 @@ public nonisolated struct ReplicaLogsResponse: Sendable {
   public init() {}
 }
 
-/// A line, or a part of a long one.
+/// A line of output, or a part of a long line.
 public nonisolated struct ReplicaLogRecord: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// app.service.replica
+  /// The replica's ID, such as `shop.web.0`. For an event about a whole app, the app's name.
   public var replica: String = String()
 
+  /// The name of the node that the line came from.
   public var node: String = String()
 
   /// Absent if the log has no timestamp.
@@ -197,7 +200,7 @@ public nonisolated struct ReplicaLogRecord: Sendable {
   /// The text, without the newline. It may not be valid UTF-8.
   public var text: Data = Data()
 
-  /// When the process that printed it started; absent if that is not known.
+  /// When the process that printed the line started; absent if that is not known.
   public var run: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_run ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_run = newValue}
@@ -230,17 +233,21 @@ public nonisolated struct ReplicaTerminalSize: Sendable {
   public init() {}
 }
 
+/// The command to run, and where to run it.
 public nonisolated struct ReplicaExecStart: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// A replica. A service or an app selects one of its running replicas.
+  /// A replica, such as `shop.web.0`. A service or an app selects one of its running replicas, preferring those on the
+  /// called node.
   public var name: String = String()
 
-  /// Only a replica on this node; empty for any node.
+  /// Selects only replicas on this node; empty for any node. With `separate` or `image`, the node that runs the
+  /// temporary container.
   public var node: String = String()
 
+  /// The executable and its arguments. Required unless `separate` or `image` is set.
   public var command: [String] = []
 
   /// If set, the command gets a terminal of this size.
@@ -262,7 +269,7 @@ public nonisolated struct ReplicaExecStart: Sendable {
   /// Additional environment variables, as NAME=VALUE.
   public var env: [String] = []
 
-  /// Whether requests with standard input follow.
+  /// Whether the client will send standard input. If false, requests with `input` are discarded.
   public var input: Bool = false
 
   /// Runs the command in a temporary container with the service's image, environment, volumes and network. Without a
@@ -286,6 +293,7 @@ public nonisolated struct ReplicaExecRequest: Sendable {
 
   public var content: ReplicaExecRequest.OneOf_Content? = nil
 
+  /// Required in the first request, and not allowed in later ones.
   public var start: ReplicaExecStart {
     get {
       if case .start(let v)? = content {return v}
@@ -294,6 +302,7 @@ public nonisolated struct ReplicaExecRequest: Sendable {
     set {content = .start(newValue)}
   }
 
+  /// Data for the command's standard input. It is discarded unless ExecStart.input is true.
   public var input: Data {
     get {
       if case .input(let v)? = content {return v}
@@ -302,7 +311,7 @@ public nonisolated struct ReplicaExecRequest: Sendable {
     set {content = .input(newValue)}
   }
 
-  /// Closes standard input.
+  /// Closes standard input. Ending the request stream does the same.
   public var end: Bool {
     get {
       if case .end(let v)? = content {return v}
@@ -311,6 +320,7 @@ public nonisolated struct ReplicaExecRequest: Sendable {
     set {content = .end(newValue)}
   }
 
+  /// Resizes the command's terminal.
   public var size: ReplicaTerminalSize {
     get {
       if case .size(let v)? = content {return v}
@@ -331,10 +341,13 @@ public nonisolated struct ReplicaExecRequest: Sendable {
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum OneOf_Content: Equatable, Sendable {
+    /// Required in the first request, and not allowed in later ones.
     case start(ReplicaExecStart)
+    /// Data for the command's standard input. It is discarded unless ExecStart.input is true.
     case input(Data)
-    /// Closes standard input.
+    /// Closes standard input. Ending the request stream does the same.
     case end(Bool)
+    /// Resizes the command's terminal.
     case size(ReplicaTerminalSize)
     /// The number of a signal to send to the command.
     case signal(UInt32)
@@ -351,7 +364,7 @@ public nonisolated struct ReplicaExecResponse: Sendable {
 
   public var content: ReplicaExecResponse.OneOf_Content? = nil
 
-  /// The replica in which the command runs, as the first response.
+  /// The replica or temporary container in which the command runs. Only notices can come before this response.
   public var replica: String {
     get {
       if case .replica(let v)? = content {return v}
@@ -369,6 +382,7 @@ public nonisolated struct ReplicaExecResponse: Sendable {
     set {content = .output(newValue)}
   }
 
+  /// Standard error. With a terminal, it is sent in `output` instead.
   public var error: Data {
     get {
       if case .error(let v)? = content {return v}
@@ -401,10 +415,11 @@ public nonisolated struct ReplicaExecResponse: Sendable {
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum OneOf_Content: Equatable, Sendable {
-    /// The replica in which the command runs, as the first response.
+    /// The replica or temporary container in which the command runs. Only notices can come before this response.
     case replica(String)
     /// Standard output. With a terminal, it includes standard error.
     case output(Data)
+    /// Standard error. With a terminal, it is sent in `output` instead.
     case error(Data)
     /// The exit status of the command, as the last response.
     case status(UInt32)
@@ -416,16 +431,20 @@ public nonisolated struct ReplicaExecResponse: Sendable {
   public init() {}
 }
 
+/// The replica and port to connect to.
 public nonisolated struct ReplicaForwardStart: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// As in ExecStart, or the container of a running `sctl run`, as ExecResponse.replica names it.
+  /// A replica, service or app, as in ExecStart. It can also be a temporary container, as named by ExecResponse.replica.
   public var name: String = String()
 
+  /// Selects only replicas on this node; empty for any node. For a temporary container, this is the node that runs it,
+  /// and empty means the called node.
   public var node: String = String()
 
+  /// The TCP port in the container, from 1 to 65535. The connection goes to the replica's IP address, not to loopback.
   public var port: UInt32 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -440,6 +459,7 @@ public nonisolated struct ReplicaForwardRequest: Sendable {
 
   public var content: ReplicaForwardRequest.OneOf_Content? = nil
 
+  /// Required in the first request.
   public var start: ReplicaForwardStart {
     get {
       if case .start(let v)? = content {return v}
@@ -448,6 +468,7 @@ public nonisolated struct ReplicaForwardRequest: Sendable {
     set {content = .start(newValue)}
   }
 
+  /// Bytes to send to the replica. Ending the request stream closes the sending side of the connection.
   public var data: Data {
     get {
       if case .data(let v)? = content {return v}
@@ -459,7 +480,9 @@ public nonisolated struct ReplicaForwardRequest: Sendable {
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum OneOf_Content: Equatable, Sendable {
+    /// Required in the first request.
     case start(ReplicaForwardStart)
+    /// Bytes to send to the replica. Ending the request stream closes the sending side of the connection.
     case data(Data)
 
   }
@@ -483,6 +506,7 @@ public nonisolated struct ReplicaForwardResponse: Sendable {
     set {content = .replica(newValue)}
   }
 
+  /// Bytes received from the replica. The stream ends when the replica closes the connection.
   public var data: Data {
     get {
       if case .data(let v)? = content {return v}
@@ -496,6 +520,7 @@ public nonisolated struct ReplicaForwardResponse: Sendable {
   public nonisolated enum OneOf_Content: Equatable, Sendable {
     /// The connected replica, as the first response.
     case replica(String)
+    /// Bytes received from the replica. The stream ends when the replica closes the connection.
     case data(Data)
 
   }

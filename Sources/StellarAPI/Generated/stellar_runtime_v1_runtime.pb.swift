@@ -22,11 +22,20 @@ fileprivate nonisolated struct _GeneratedWithProtocGenSwiftVersion: SwiftProtobu
   typealias Version = _2
 }
 
+/// The protocol of an endpoint.
 public nonisolated enum RuntimeProtocol: SwiftProtobuf.Enum, Swift.CaseIterable {
   public typealias RawValue = Int
+
+  /// Selects the default: HTTP if the endpoint has a host, otherwise TCP. Never set in responses.
   case unknown // = 0
+
+  /// A TCP port that is announced in DNS.
   case tcp // = 1
+
+  /// A UDP port that is announced in DNS.
   case udp // = 2
+
+  /// An HTTP port that is announced in DNS and served by the proxy.
   case http // = 3
   case UNRECOGNIZED(Int)
 
@@ -79,6 +88,7 @@ public nonisolated struct RuntimeInfoResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Always `stellar.services.runtime.v1`.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -91,6 +101,8 @@ public nonisolated struct RuntimeContainersRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// containerd filters, such as `labels."stellar.io/application"=="shop"`. A container must match at least one. Empty
+  /// lists all containers.
   public var filters: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -103,6 +115,7 @@ public nonisolated struct RuntimeContainersResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by ID.
   public var containers: [RuntimeContainer] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -115,6 +128,7 @@ public nonisolated struct RuntimeContainerRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The ID of a container on the called node, such as `shop.web.0`.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -158,6 +172,7 @@ public nonisolated struct RuntimeImagesResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by name.
   public var images: [RuntimeImage] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -170,6 +185,7 @@ public nonisolated struct RuntimeDeleteContainerRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The ID of a replica on the called node, such as `shop.web.0`.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -182,6 +198,7 @@ public nonisolated struct RuntimeRestartContainerRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The ID of a replica on any node, such as `shop.web.0`.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -189,19 +206,23 @@ public nonisolated struct RuntimeRestartContainerRequest: Sendable {
   public init() {}
 }
 
+/// An image that is stored on the node.
 public nonisolated struct RuntimeImage: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The image reference.
+  /// The full image name without a digest, such as `docker.io/library/redis:alpine`.
   public var id: String = String()
 
+  /// The digest of the image's manifest or index, such as `sha256:…`.
   public var digest: String = String()
 
-  /// Bytes of manifest, configuration and layers as stored (compressed).
+  /// The size of the manifest, configuration and compressed layers for the node's platform, in bytes; 0 if the image
+  /// does not support that platform.
   public var size: Int64 = 0
 
+  /// When the image was first stored on this node under this name. This is not the time of the build.
   public var createdAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_createdAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_createdAt = newValue}
@@ -223,8 +244,10 @@ public nonisolated struct RuntimePullImageRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The image reference, such as `redis:alpine` or `redis@sha256:…`.
   public var image: String = String()
 
+  /// The containerd snapshotter to unpack the image for. Defaults to `overlayfs`.
   public var snapshotter: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -232,19 +255,22 @@ public nonisolated struct RuntimePullImageRequest: Sendable {
   public init() {}
 }
 
+/// The progress of a whole image, or of one part of it: an index, manifest, configuration or layer.
 public nonisolated struct RuntimePullProgress: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// The subject of the line: a digest, or the image reference.
+  /// The digest of the part, or the image reference if the message is about the whole image.
   public var ref: String = String()
 
-  /// resolving, waiting, downloading, exists, unpacking, done
+  /// resolving, "waiting for the registry", resolved, waiting, downloading, exists, downloaded, unpacking or done.
   public var status: String = String()
 
+  /// The number of bytes downloaded so far.
   public var offset: Int64 = 0
 
+  /// The total size in bytes; 0 if it is not known.
   public var total: Int64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -257,6 +283,7 @@ public nonisolated struct RuntimeDeleteImageRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The image reference, such as `redis:alpine`. Without a digest, it deletes all images of that name and tag.
   public var id: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -264,17 +291,22 @@ public nonisolated struct RuntimeDeleteImageRequest: Sendable {
   public init() {}
 }
 
+/// A container, as containerd reports it.
 public nonisolated struct RuntimeContainer: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The container's ID. For a replica, it is app.service.replica, such as `shop.web.0`.
   public var id: String = String()
 
+  /// The full image name, without a digest.
   public var image: String = String()
 
+  /// The service's labels and those that Stellar adds, such as `stellar.io/application`.
   public var labels: Dictionary<String,String> = [:]
 
+  /// The OCI runtime specification, as JSON. Absent unless the caller has at least the deploy role for the app.
   public var spec: SwiftProtobuf.Google_Protobuf_Any {
     get {_spec ?? SwiftProtobuf.Google_Protobuf_Any()}
     set {_spec = newValue}
@@ -284,8 +316,10 @@ public nonisolated struct RuntimeContainer: Sendable {
   /// Clears the value of `spec`. Subsequent reads from it will return its default value.
   public mutating func clearSpec() {self._spec = nil}
 
+  /// The containerd snapshotter of the root file system, such as `overlayfs`.
   public var snapshotter: String = String()
 
+  /// Always set. Its fields are empty if the container has no task.
   public var task: RuntimeContainer.Task {
     get {_task ?? RuntimeContainer.Task()}
     set {_task = newValue}
@@ -295,23 +329,28 @@ public nonisolated struct RuntimeContainer: Sendable {
   /// Clears the value of `task`. Subsequent reads from it will return its default value.
   public mutating func clearTask() {self._task = nil}
 
+  /// The containerd runtime, such as `io.containerd.runc.v2`.
   public var runtime: String = String()
 
+  /// The container's containerd extensions, by name. `stellar.io/extensions/Service` holds its Service message. Empty
+  /// unless the caller has at least the deploy role for the app.
   public var extensions: Dictionary<String,SwiftProtobuf.Google_Protobuf_Any> = [:]
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
+  /// The container's main process.
   public nonisolated struct Task: Sendable {
     // SwiftProtobuf.Message conformance is added in an extension below. See the
     // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
     // methods supported on all messages.
 
-    /// 0 when there is no task.
+    /// The process ID on the node; 0 if there is no task, or the process has exited.
     public var pid: UInt32 = 0
 
-    /// created, running, stopped, paused, pausing, unknown, or empty when there is no task.
+    /// created, running, stopped, paused or unknown; empty if there is no task.
     public var status: String = String()
 
+    /// The exit code, or 128 plus the signal number if the process was killed; 0 unless the status is stopped.
     public var exitStatus: UInt32 = 0
 
     public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -325,6 +364,7 @@ public nonisolated struct RuntimeContainer: Sendable {
   fileprivate var _task: RuntimeContainer.Task? = nil
 }
 
+/// The fields are ignored, because SetupContainerNetwork is not implemented.
 public nonisolated struct RuntimeContainerNetworkRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -343,12 +383,13 @@ public nonisolated struct RuntimeContainerNetworkRequest: Sendable {
   public init() {}
 }
 
+/// The user, command and environment of a service's containers.
 public nonisolated struct RuntimeProcess: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// If both are absent, the process runs as the image's user.
+  /// The user ID. If absent, it is the image's user, or 0 if only `gid` is set.
   public var uid: UInt32 {
     get {_uid ?? 0}
     set {_uid = newValue}
@@ -358,6 +399,7 @@ public nonisolated struct RuntimeProcess: Sendable {
   /// Clears the value of `uid`. Subsequent reads from it will return its default value.
   public mutating func clearUid() {self._uid = nil}
 
+  /// The group ID. If absent, it is the image's group, or 0 if only `uid` is set.
   public var gid: UInt32 {
     get {_gid ?? 0}
     set {_gid = newValue}
@@ -367,8 +409,11 @@ public nonisolated struct RuntimeProcess: Sendable {
   /// Clears the value of `gid`. Subsequent reads from it will return its default value.
   public mutating func clearGid() {self._gid = nil}
 
+  /// The command line, which replaces both the image's entrypoint and its command. Empty keeps them.
   public var args: [String] = []
 
+  /// Environment variables, as `KEY=value`. They add to or override those of the image. `secret://NAME` in a value is
+  /// replaced with that secret. Empty in responses unless the caller has at least the deploy role for the app.
   public var env: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -379,17 +424,22 @@ public nonisolated struct RuntimeProcess: Sendable {
   fileprivate var _gid: UInt32? = nil
 }
 
+/// A host directory or other file system to mount in a container.
 public nonisolated struct RuntimeMount: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// bind, tmpfs, proc, sysfs, devpts, mqueue, cgroup or overlay. Defaults to bind.
   public var type: String = String()
 
+  /// The absolute path on the node. Required for a bind mount. If it does not exist, the replica does not start.
   public var source: String = String()
 
+  /// Required. The absolute path in the container. It cannot be `/`, or the destination of another mount.
   public var destination: String = String()
 
+  /// Options of mount(8), one per entry, such as `ro`, `rbind` or `size=64m`.
   public var options: [String] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -397,22 +447,28 @@ public nonisolated struct RuntimeMount: Sendable {
   public init() {}
 }
 
+/// A port of a service. It is announced in DNS as the SRV record `_NAME._PROTOCOL.APP.SERVICE.stellar`.
 public nonisolated struct RuntimeEndpoint: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Required. The endpoint's name, which is NAME in the SRV record: a DNS label of up to 62 characters.
   public var service: String = String()
 
+  /// Defaults to HTTP if `host` is set, otherwise to TCP.
   public var `protocol`: RuntimeProtocol = .unknown
 
+  /// The host name that the proxy serves. Required for HTTP. It can start with the wildcard `*.`.
   public var host: String = String()
 
+  /// Required. The port in the container, from 1 to 65535.
   public var port: UInt32 = 0
 
+  /// Ignored, and never set in responses. Use `endpoint_config`.
   public var config: Dictionary<String,String> = [:]
 
-  /// io.stellarproject.radiant.api.v1.Server for HTTP endpoints.
+  /// The proxy settings of an HTTP endpoint, as an io.stellarproject.radiant.api.v1.Server. Absent means the defaults.
   public var endpointConfig: SwiftProtobuf.Google_Protobuf_Any {
     get {_endpointConfig ?? SwiftProtobuf.Google_Protobuf_Any()}
     set {_endpointConfig = newValue}
@@ -429,15 +485,20 @@ public nonisolated struct RuntimeEndpoint: Sendable {
   fileprivate var _endpointConfig: SwiftProtobuf.Google_Protobuf_Any? = nil
 }
 
+/// The nodes that may run a service. A node is eligible if it is in `node_ids` or has all of the `labels`. If both are
+/// empty, every node is eligible.
 public nonisolated struct RuntimePlacementPreference: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The names of eligible nodes.
   public var nodeIds: [String] = []
 
+  /// The labels that make a node eligible. A node label with an empty value matches any value.
   public var labels: Dictionary<String,String> = [:]
 
+  /// The number of replicas if Service.replicas is absent, up to 10000; 0 means not set. Never set in responses.
   public var replicas: UInt64 = 0
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -451,22 +512,26 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// waiting, pulling, creating, running, restarting, stopped, failed, deleting
+  /// waiting, pulling, creating, starting, running, restarting, stopped, failed, deleting or removed. It is unknown if
+  /// the replica's node is unavailable.
   public var state: String {
     get {_storage._state}
     set {_uniqueStorage()._state = newValue}
   }
 
+  /// The replica's IPv4 address; empty if it has none.
   public var address: String {
     get {_storage._address}
     set {_uniqueStorage()._address = newValue}
   }
 
+  /// The process ID on the replica's node; 0 if there is no process, or the node is unavailable.
   public var pid: UInt32 {
     get {_storage._pid}
     set {_uniqueStorage()._pid = newValue}
   }
 
+  /// When the replica's process started, to the second. Absent if it has not started.
   public var startedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_storage._startedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_uniqueStorage()._startedAt = newValue}
@@ -476,6 +541,7 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   /// Clears the value of `startedAt`. Subsequent reads from it will return its default value.
   public mutating func clearStartedAt() {_uniqueStorage()._startedAt = nil}
 
+  /// The number of automatic restarts on the replica's current node.
   public var restarts: UInt32 {
     get {_storage._restarts}
     set {_uniqueStorage()._restarts = newValue}
@@ -494,6 +560,7 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
     set {_uniqueStorage()._nodeStatus = newValue}
   }
 
+  /// When the called node last heard from the replica's node. Absent if `node_status` is unknown.
   public var nodeLastSeen: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_storage._nodeLastSeen ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_uniqueStorage()._nodeLastSeen = newValue}
@@ -533,6 +600,7 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
     set {_uniqueStorage()._movedBecause = newValue}
   }
 
+  /// When the move began. Absent if `moved_from` is empty.
   public var movedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_storage._movedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_uniqueStorage()._movedAt = newValue}
@@ -555,37 +623,45 @@ public nonisolated struct RuntimeReplicaStatus: @unchecked Sendable {
   fileprivate var _storage = _StorageClass.defaultInstance
 }
 
-/// The original Stellar's description of a service. It gets no new settings: those exist only in the app file's JSON.
+/// A service in the original Stellar's format. Newer settings exist only in `spec`. When a response describes an app's
+/// replicas, it has one Service for each replica.
 public nonisolated struct RuntimeService: @unchecked Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The service's name: a DNS label that is unique in the app. For a replica, its ID, such as `shop.web.0`.
   public var name: String {
     get {_storage._name}
     set {_uniqueStorage()._name = newValue}
   }
 
+  /// Required. The image reference, such as `redis:alpine`. Responses have the full form, with the registry.
   public var image: String {
     get {_storage._image}
     set {_uniqueStorage()._image = newValue}
   }
 
+  /// The containerd runtime. Defaults to `io.containerd.runc.v2`. A path needs the admin role.
   public var runtime: String {
     get {_storage._runtime}
     set {_uniqueStorage()._runtime = newValue}
   }
 
+  /// The containerd snapshotter. Defaults to `overlayfs`.
   public var snapshotter: String {
     get {_storage._snapshotter}
     set {_uniqueStorage()._snapshotter = newValue}
   }
 
+  /// The name of the node that must run every replica; empty lets the scheduler choose. For a replica, the node that it
+  /// is assigned to.
   public var node: String {
     get {_storage._node}
     set {_uniqueStorage()._node = newValue}
   }
 
+  /// If absent, the image's user, command and environment are used.
   public var process: RuntimeProcess {
     get {_storage._process ?? RuntimeProcess()}
     set {_uniqueStorage()._process = newValue}
@@ -595,12 +671,15 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   /// Clears the value of `process`. Subsequent reads from it will return its default value.
   public mutating func clearProcess() {_uniqueStorage()._process = nil}
 
+  /// Container labels, as `key=value`. The prefixes `stellar.io/` and `containerd.io/` are reserved. For a replica, the
+  /// list includes the labels that Stellar adds.
   public var labels: [String] {
     get {_storage._labels}
     set {_uniqueStorage()._labels = newValue}
   }
 
-  /// Absent means true.
+  /// Whether the containers join the cluster's network. If false, they have only loopback. Absent means true. In
+  /// responses, it is also true for the host network.
   public var network: Bool {
     get {_storage._network ?? false}
     set {_uniqueStorage()._network = newValue}
@@ -610,17 +689,20 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   /// Clears the value of `network`. Subsequent reads from it will return its default value.
   public mutating func clearNetwork() {_uniqueStorage()._network = nil}
 
+  /// Mounted in this order. The service's volumes appear only in `spec`.
   public var mounts: [RuntimeMount] {
     get {_storage._mounts}
     set {_uniqueStorage()._mounts = newValue}
   }
 
+  /// The ports that are announced in DNS or served by the proxy. Published ports appear only in `spec`.
   public var endpoints: [RuntimeEndpoint] {
     get {_storage._endpoints}
     set {_uniqueStorage()._endpoints = newValue}
   }
 
-  /// Absent means 1.
+  /// The number of replicas, from 0 to 10000. If absent, it is `placement_preference.replicas`, the number set by
+  /// scaling, or 1. Not set if the message describes one replica.
   public var replicas: UInt64 {
     get {_storage._replicas ?? 0}
     set {_uniqueStorage()._replicas = newValue}
@@ -630,6 +712,7 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   /// Clears the value of `replicas`. Subsequent reads from it will return its default value.
   public mutating func clearReplicas() {_uniqueStorage()._replicas = nil}
 
+  /// The nodes that may run the replicas. Absent means any node. Ignored if `node` is set.
   public var placementPreference: RuntimePlacementPreference {
     get {_storage._placementPreference ?? RuntimePlacementPreference()}
     set {_uniqueStorage()._placementPreference = newValue}
@@ -639,7 +722,8 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   /// Clears the value of `placementPreference`. Subsequent reads from it will return its default value.
   public mutating func clearPlacementPreference() {_uniqueStorage()._placementPreference = nil}
 
-  /// Absent means true.
+  /// Whether to restart a replica whose process exits. Absent means true. In responses, it is also true for the
+  /// `on-failure` policy.
   public var restart: Bool {
     get {_storage._restart ?? false}
     set {_uniqueStorage()._restart = newValue}
@@ -649,14 +733,15 @@ public nonisolated struct RuntimeService: @unchecked Sendable {
   /// Clears the value of `restart`. Subsequent reads from it will return its default value.
   public mutating func clearRestart() {_uniqueStorage()._restart = nil}
 
-  /// The whole service, as JSON in the format of the app file. Responses always have it. If a request to Scheduler.Schedule
-  /// or Node.CreateContainer has it, the fields above are ignored. Application.Create takes the app's spec instead.
+  /// The whole service, as JSON in the format of the app file. Responses always have it. If a request to
+  /// Scheduler.Schedule or Node.CreateContainer has it, the fields above are ignored. Application.Create takes the app's
+  /// spec instead.
   public var spec: String {
     get {_storage._spec}
     set {_uniqueStorage()._spec = newValue}
   }
 
-  /// Set in responses only.
+  /// The replica's state. Set in responses only.
   public var status: RuntimeReplicaStatus {
     get {_storage._status ?? RuntimeReplicaStatus()}
     set {_uniqueStorage()._status = newValue}
@@ -684,8 +769,11 @@ public nonisolated struct RuntimeCreateContainerRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The app's name. The app is created if it does not exist. If empty, `container_id` must include the app.
   public var application: String = String()
 
+  /// The service's settings. If the service exists, they replace its settings for all replicas. The name must be valid,
+  /// but is replaced with the service name in `container_id`.
   public var service: RuntimeService {
     get {_service ?? RuntimeService()}
     set {_service = newValue}
@@ -695,6 +783,7 @@ public nonisolated struct RuntimeCreateContainerRequest: Sendable {
   /// Clears the value of `service`. Subsequent reads from it will return its default value.
   public mutating func clearService() {self._service = nil}
 
+  /// The replica, as service.replica, such as `web.0`. If `application` is empty, the full ID, such as `shop.web.0`.
   public var containerID: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

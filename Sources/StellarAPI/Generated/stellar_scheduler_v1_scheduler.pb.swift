@@ -27,6 +27,8 @@ public nonisolated struct SchedulerScheduleRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The service to place. It must be valid, but only its replica count, its node, and the node names and labels of its
+  /// placement preference affect the result.
   public var service: RuntimeService {
     get {_service ?? RuntimeService()}
     set {_service = newValue}
@@ -36,6 +38,7 @@ public nonisolated struct SchedulerScheduleRequest: Sendable {
   /// Clears the value of `service`. Subsequent reads from it will return its default value.
   public mutating func clearService() {self._service = nil}
 
+  /// The nodes to choose from, in order of preference. They need not be in the cluster. Only `id` and `labels` are used.
   public var availableNodes: [ClusterNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -45,12 +48,14 @@ public nonisolated struct SchedulerScheduleRequest: Sendable {
   fileprivate var _service: RuntimeService? = nil
 }
 
-/// One node per replica; a node may appear more than once.
+/// The placement of the service's replicas.
 public nonisolated struct SchedulerScheduleResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// One node per replica, copied from the request; empty if no node is eligible. If there are enough eligible nodes,
+  /// these are the first ones, sorted by ID. Otherwise, the eligible nodes repeat in round-robin order.
   public var nodes: [ClusterNode] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

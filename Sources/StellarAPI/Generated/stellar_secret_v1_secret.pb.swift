@@ -32,13 +32,14 @@ public nonisolated struct SecretsSetRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// app.secret
+  /// The app and the secret's name, such as `shop.db_password`. The secret's name has up to 64 letters, digits,
+  /// underscores, hyphens and dots, and cannot end with a dot.
   public var name: String = String()
 
-  /// At most 64 KiB.
+  /// The value, from 1 byte to 64 KiB. Must be empty if `generate` is true.
   public var value: Data = Data()
 
-  /// Generates a random value. Leave value empty.
+  /// Generates a random value of 32 lowercase letters and digits.
   public var generate: Bool = false
 
   /// With generate: replaces an existing value instead of failing.
@@ -67,6 +68,7 @@ public nonisolated struct SecretsListResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// Sorted by app, and then by name.
   public var secrets: [SecretsSecret] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -74,12 +76,13 @@ public nonisolated struct SecretsListResponse: Sendable {
   public init() {}
 }
 
+/// A secret's metadata, without its value.
 public nonisolated struct SecretsSecret: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// app.secret
+  /// The app and the secret's name, such as `shop.db_password`.
   public var name: String = String()
 
   /// Identifies the current value, and reveals nothing about it.
@@ -110,7 +113,7 @@ public nonisolated struct SecretsDeleteRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// app.secret
+  /// The app and the secret's name, such as `shop.db_password`.
   public var name: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

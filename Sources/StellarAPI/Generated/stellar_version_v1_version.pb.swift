@@ -27,12 +27,17 @@ public nonisolated struct VersionVersionResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The daemon's release, such as `0.4.0`.
   public var version: String = String()
 
+  /// The Git commit that the daemon was built from, followed by `-dirty` if tracked files were modified. Empty if the
+  /// build did not record it.
   public var revision: String = String()
 
+  /// The version that containerd reports; empty if containerd does not respond.
   public var containerdVersion: String = String()
 
+  /// The revision that containerd reports; empty if containerd does not respond.
   public var containerdRevision: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()

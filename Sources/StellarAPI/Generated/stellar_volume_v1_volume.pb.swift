@@ -8,10 +8,11 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Volumes: directories that outlive containers. Any node accepts these calls and forwards them to the node that has the data.
+/// Volumes: directories that outlive containers. Any node accepts these calls and forwards them to the node that has the
+/// data.
 ///
-/// A `name` is a volume (`shop.data`, `shop.db.0.data`), or an app, service or replica, which stands for its volumes. Names are at
-/// most 512 bytes long.
+/// A `name` is a volume (`shop.data`, `shop.db.0.data`), or an app, service or replica, which selects its volumes. Names
+/// are at most 512 bytes long.
 
 #if canImport(FoundationEssentials)
 public import FoundationEssentials
@@ -77,6 +78,8 @@ public nonisolated struct VolumeListResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// One entry for each node that has, or should have, a volume's data. A volume's primary comes before its copies.
+  /// Empty if the request sets `trash`.
   public var volumes: [VolumeVolume] = []
 
   /// The nodes that could not measure their volumes, each with the reason.
@@ -88,7 +91,7 @@ public nonisolated struct VolumeListResponse: Sendable {
   /// Diverged data and overdue standby copies.
   public var warnings: [String] = []
 
-  /// Newest first.
+  /// The contents of the trash, newest first. Set only if the request sets `trash`.
   public var trash: [VolumeTrashItem] = []
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -102,13 +105,16 @@ public nonisolated struct VolumeVolume: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// APP.VOLUME or APP.SERVICE.REPLICA.VOLUME.
+  /// The volume's full name: APP.VOLUME or APP.SERVICE.REPLICA.VOLUME.
   public var id: String = String()
 
+  /// The name of the node that has, or should have, the data.
   public var node: String = String()
 
+  /// Whether this node's data is the primary or a copy, or why it cannot be used.
   public var role: VolumeVolume.Role = .primary
 
+  /// Whether the app needs the volume.
   public var use: VolumeVolume.Use = .unknown
 
   /// Absent if the node has no data.
@@ -131,7 +137,7 @@ public nonisolated struct VolumeVolume: Sendable {
   /// Clears the value of `updatedAt`. Subsequent reads from it will return its default value.
   public mutating func clearUpdatedAt() {self._updatedAt = nil}
 
-  /// In bytes. Absent if it is not known.
+  /// The size in bytes; absent if it is not known. A primary has a size only if the request sets `measure`.
   public var size: UInt64 {
     get {_size ?? 0}
     set {_size = newValue}
@@ -141,11 +147,12 @@ public nonisolated struct VolumeVolume: Sendable {
   /// Clears the value of `size`. Subsequent reads from it will return its default value.
   public mutating func clearSize() {self._size = nil}
 
-  /// A global service has the volume, so it cannot move.
+  /// Whether a global service uses the volume. Such a volume cannot move.
   public var global: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
+  /// The state of this node's data.
   public nonisolated enum Role: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
 
@@ -158,7 +165,7 @@ public nonisolated struct VolumeVolume: Sendable {
     /// Data that may contain writes that the primary lacks.
     case diverged // = 2
 
-    /// The node should have the primary, but it is not on its disk.
+    /// The node should have the primary, but the data is not on its disk.
     case missing // = 3
 
     /// The primary is on a node that is down, cut off or forgotten.
@@ -218,16 +225,16 @@ public nonisolated struct VolumeVolume: Sendable {
   public nonisolated enum Use: SwiftProtobuf.Enum, Swift.CaseIterable {
     public typealias RawValue = Int
 
-    /// The contacted node has not synced yet, or cannot decode the app.
+    /// The called node has not synced yet, or cannot decode the app.
     case unknown // = 0
 
-    /// A replica mounts it.
+    /// A replica mounts the volume.
     case inUse // = 1
 
-    /// A service has it, but is stopped or scaled down.
+    /// A service declares the volume, but is stopped or scaled down.
     case stopped // = 2
 
-    /// No service has it.
+    /// No service declares the volume.
     case unused // = 3
     case UNRECOGNIZED(Int)
 
@@ -272,21 +279,25 @@ public nonisolated struct VolumeVolume: Sendable {
   fileprivate var _size: UInt64? = nil
 }
 
-/// Data that Undelete can bring back.
+/// Data that Undelete can bring back. It stays in the trash for 24 hours, unless the node's disk is nearly full.
 public nonisolated struct VolumeTrashItem: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The item's ID, for UndeleteRequest.item: 16 hexadecimal digits.
   public var id: String = String()
 
+  /// The full name of the volume that the data belonged to.
   public var volume: String = String()
 
+  /// The name of the node that has the data.
   public var node: String = String()
 
-  /// deleted, replaced or moved.
+  /// Why the data is in the trash: deleted, replaced or moved.
   public var reason: String = String()
 
+  /// When the data was moved to the trash.
   public var trashedAt: SwiftProtobuf.Google_Protobuf_Timestamp {
     get {_trashedAt ?? SwiftProtobuf.Google_Protobuf_Timestamp()}
     set {_trashedAt = newValue}
@@ -306,7 +317,7 @@ public nonisolated struct VolumeTrashItem: Sendable {
   /// Clears the value of `updatedAt`. Subsequent reads from it will return its default value.
   public mutating func clearUpdatedAt() {self._updatedAt = nil}
 
-  /// The data was the primary until it was deleted, replaced or moved away.
+  /// Whether the data was the primary until it was deleted, replaced or moved away.
   public var wasPrimary: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -325,7 +336,7 @@ public nonisolated struct VolumeCreateRequest: Sendable {
   /// The full name of the volume.
   public var name: String = String()
 
-  /// Empty means the contacted node.
+  /// The node to create the volume on. Empty means the called node.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -373,6 +384,7 @@ public nonisolated struct VolumeRenameRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The volume, or an app, service or replica that has exactly one volume.
   public var name: String = String()
 
   /// A full name in the same app. For a shared volume, the part after the app is enough.
@@ -383,18 +395,21 @@ public nonisolated struct VolumeRenameRequest: Sendable {
   public init() {}
 }
 
+/// The request of Promote and Reset.
 public nonisolated struct VolumeReplaceRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// A volume, or an app, service or replica whose volumes must stay on one node. Promote also includes other volumes
+  /// that must stay with them. If some of the volumes have no usable primary, only those are replaced.
   public var name: String = String()
 
-  /// The node that gets the primary. If it is empty, Promote takes the newest reachable copy, and Reset keeps the node if it is
-  /// reachable.
+  /// The node that gets the primary. If empty, Promote takes the newest reachable copy, and Reset keeps the current node
+  /// if it is reachable.
   public var node: String = String()
 
-  /// Without this, the call fails with a message that says what would be lost.
+  /// Confirms that data may be lost. If false, the call fails with a message that says what would be lost.
   public var confirmed: Bool = false
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -402,14 +417,17 @@ public nonisolated struct VolumeReplaceRequest: Sendable {
   public init() {}
 }
 
+/// The request of Copy and Move.
 public nonisolated struct VolumeCopyRequest: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// A volume, or an app, service or replica whose volumes must stay on one node. Other volumes that must stay with them
+  /// are included.
   public var name: String = String()
 
-  /// The target. For Move, empty lets the scheduler choose.
+  /// The target node. Required for Copy. For Move, empty lets the scheduler choose.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -417,6 +435,7 @@ public nonisolated struct VolumeCopyRequest: Sendable {
   public init() {}
 }
 
+/// The progress of a copy or move or, in the last response, its result.
 public nonisolated struct VolumeCopyResponse: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
@@ -425,7 +444,7 @@ public nonisolated struct VolumeCopyResponse: Sendable {
   /// pulling, copying, stopping, finishing, copied or starting. Empty in the last response.
   public var step: String = String()
 
-  /// The volume that is being copied.
+  /// The full name of the volume that is being copied; empty if the step is not about one volume.
   public var volume: String = String()
 
   /// The bytes sent so far in this step. For `copied`: the size of the volume.
@@ -453,7 +472,7 @@ public nonisolated struct VolumeBackupRequest: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Must stand for one volume.
+  /// The volume, or an app, service or replica that has exactly one volume.
   public var name: String = String()
 
   /// Reads this node's data. Empty reads the primary.
@@ -471,6 +490,7 @@ public nonisolated struct VolumeBackupResponse: Sendable {
 
   public var content: VolumeBackupResponse.OneOf_Content? = nil
 
+  /// The next part of the tar archive.
   public var data: Data {
     get {
       if case .data(let v)? = content {return v}
@@ -491,6 +511,7 @@ public nonisolated struct VolumeBackupResponse: Sendable {
   public var unknownFields = SwiftProtobuf.UnknownStorage()
 
   public nonisolated enum OneOf_Content: Equatable, Sendable {
+    /// The next part of the tar archive.
     case data(Data)
     /// The last response: the checksum of all data, as sha256:….
     case digest(String)
@@ -500,15 +521,17 @@ public nonisolated struct VolumeBackupResponse: Sendable {
   public init() {}
 }
 
+/// The volume to restore.
 public nonisolated struct VolumeRestoreStart: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
-  /// Must stand for one volume.
+  /// The volume, or an app, service or replica that has exactly one volume.
   public var name: String = String()
 
-  /// The node that gets the primary if it is missing or unreachable. Empty means the primary's node.
+  /// The node to restore to. Empty means the primary's node. Required if the primary is unreachable or in conflict.
+  /// Another node is allowed only if the volume has no usable primary.
   public var node: String = String()
 
   public var unknownFields = SwiftProtobuf.UnknownStorage()
@@ -532,6 +555,7 @@ public nonisolated struct VolumeRestoreRequest: Sendable {
     set {content = .start(newValue)}
   }
 
+  /// The next part of the tar archive, which may be compressed with gzip or zstd.
   public var data: Data {
     get {
       if case .data(let v)? = content {return v}
@@ -554,6 +578,7 @@ public nonisolated struct VolumeRestoreRequest: Sendable {
   public nonisolated enum OneOf_Content: Equatable, Sendable {
     /// The first request.
     case start(VolumeRestoreStart)
+    /// The next part of the tar archive, which may be compressed with gzip or zstd.
     case data(Data)
     /// The last request: the checksum of all data, or empty. Nothing is replaced without this request.
     case digest(String)
@@ -568,6 +593,7 @@ public nonisolated struct VolumeRestoreResponse: Sendable {
   // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
   // methods supported on all messages.
 
+  /// The restored volume and its node. It is sent once, after the data has been replaced.
   public var outcome: VolumeOutcome {
     get {_outcome ?? VolumeOutcome()}
     set {_outcome = newValue}
