@@ -144,11 +144,12 @@ let package = Package(
                 .product(name: "HummingbirdCore", package: "hummingbird"),
             ] + nio
         ),
-        // Runs this node's replicas.
+        // Places replicas on nodes and drives rollouts.
         library(
             "StellarOrchestrator",
             ["StellarCore", "StellarState", "StellarStorage", "StellarStore", "StellarSystem", logging]
         ),
+        // Runs this node's replicas.
         library(
             "StellarAgent",
             ["StellarCore", "StellarState", "StellarStorage", "StellarStore", "StellarSystem", logging]

@@ -28,12 +28,13 @@ up() { # up KIND FLAG...
 up secured
 up open --insecure
 
-# The call of a cluster's first node, by its socket or at its address.
+# Run `sctl cluster nodes` against a cluster's first node, over its Unix socket or over TCP.
 socket() { "$bin/sctl" --addr "unix://$work/$1/0/state/stellar.sock" cluster nodes > /dev/null; }
 address() { nsenter --net="/run/netns/b${1:0:1}$$n0" "$bin/sctl" --addr 10.77.0.1:9000 cluster nodes > /dev/null; }
 
 us() { local t=$EPOCHREALTIME; echo "${t/[.,]/}"; }
-# compare WHAT CALL [BETWEEN]: alternately, so that both, and BETWEEN, see the same machine. Sets $added.
+# compare WHAT CALL [BETWEEN]: times CALL on both clusters alternately, and runs BETWEEN after each pair, so that all are
+# measured under the same load. Sets $added to the secured cluster's extra time, in microseconds.
 compare() {
     local what=$1 call=$2 kind start i orders=("secured open" "open secured")
     local -A times=([secured]="" [open]="")
@@ -60,7 +61,7 @@ mkdir -p "$work/home/stellar/contexts"
 printf 'stellar context\naddress: 10.77.0.1:9000\n' > "$work/home/stellar/contexts/open"
 login() { XDG_CONFIG_HOME=$work/home STELLAR_CONTEXT=$1 nsenter --net="/run/netns/b${1:0:1}$$n1" "$bin/sctl" cluster nodes > /dev/null; }
 clang -O2 "$root/Benchmarks/tls_floor.c" -o "$work/tls_floor" -lssl -lcrypto
-# The authority's file has its key, too.
+# authority.pem also contains the CA's private key, so copy only the certificate.
 pki=$work/secured/0/data/pki
 { cat "$pki/node.pem"; sed '/END CERTIFICATE/q' "$pki/authority.pem"; cat "$pki/node.key"; } > "$work/floor.pem"
 handshake() { "$work/tls_floor" "$work/floor.pem" >> "$work/floors" || fail "tls_floor failed"; }

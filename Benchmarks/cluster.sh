@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# cluster.sh [PART...]: measures clusters of daemons (release) on this machine, each in a network namespace.
+# cluster.sh [PART...]: benchmarks clusters of release daemons on this machine, with one network namespace per node.
 #
-#   apps        three hosts with a containerd each: one app of nine containers, beside three loops of `ctr` at the same time
-#               on the same containerds (ROUNDS=5)
-#   a number    a cluster of that many nodes without containerd: how long lists take, how fast writes spread, and memory, CPU
-#               and traffic at rest (SECONDS_AT_REST=60)
+#   apps        starts and deletes an app of nine containers on three hosts, each with its own containerd. The baseline is
+#               three parallel `ctr` loops on the same containerd instances (ROUNDS=5)
+#   a number    starts that many nodes without containerd, and measures list commands, write propagation, and idle memory,
+#               CPU and traffic (SECONDS_AT_REST=60)
 #   NODES:APPS[,APPS...]:REPLICAS
-#               the cost of a workload, such as 10:0,20,100:5 for 0, 20 and then 100 apps of five replicas on ten nodes
+#               measures the cost of a workload. 10:0,20,100:5 runs 0, 20 and then 100 apps of five replicas on ten nodes
 #
-# Without a PART: apps, 3, 30 and 100. STELLAR_LAB: a built stellar-lab.
+# The default parts are apps, 3, 30 and 100. Set STELLAR_LAB to the path of a stellar-lab binary to skip building it.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -16,12 +16,12 @@ bench_setup
 lab=${STELLAR_LAB:-}
 loops=()
 directory=$work/lab prefix=slb$$
-# At a failure or Ctrl-C, too: nothing of the cluster and of the loops stays.
+# Remove the cluster and stop the background jobs on any exit, including a failure or Ctrl-C.
 trap 'clean_up' EXIT
 
 clean_up() {
     local loop
-    # A second Ctrl-C would end this in the middle.
+    # Do not let a second Ctrl-C interrupt the cleanup.
     trap "" INT TERM
     for loop in "${loops[@]}"; do kill "$loop" 2> /dev/null || true; done
     [ ${#loops[@]} = 0 ] || wait "${loops[@]}" 2> /dev/null || true
@@ -29,7 +29,7 @@ clean_up() {
     bench_teardown
 }
 
-# In the background, as a signal ends a wait, but no program in front of it.
+# Starts the lab as a background job, because a signal interrupts `wait` but not a foreground command.
 lab_up() {
     STELLAR_PROGRAMS=$bin "$lab" up --directory "$directory" --prefix "$prefix" "$@" > "$work/lab.log" 2>&1 &
     loops=($!)
@@ -45,18 +45,18 @@ if [ -z "$lab" ]; then
 fi
 
 ours() { "$bin/sctl" --addr "unix://$directory/0/state/stellar.sock" "$@"; }
-# checked ROUND COMMAND...: ends the benchmark with the output of the command if it fails.
+# checked ROUND COMMAND...: if the command fails, prints its output and exits.
 checked() {
     local round=$1
     shift
     quietly "$@" || fail "round $round failed: ${*:2}"
 }
 
-# floor NODE up|down: one loop, in the network and on the containerd of that node.
+# floor NODE up|down: starts or removes three baseline containers with `ctr`, in that node's network and containerd.
 floor() {
     local netns=${prefix}n$1 i
     local ctr=(ctr --address "$directory/$1/containerd/containerd.sock" --namespace "$prefix-$1")
-    # The node's image has its digest in its name.
+    # Look up the image, because its name on the node includes the digest.
     local own
     own=$("${ctr[@]}" images ls -q "name~=^${image%:*}" | head -n 1)
     for i in 0 1 2; do
@@ -66,7 +66,7 @@ floor() {
         esac
     done
 }
-# all_floors up|down ROUND: the three loops at the same time.
+# all_floors up|down ROUND: runs `floor` on all three nodes in parallel.
 all_floors() {
     local i loop failed=0
     loops=()
@@ -78,9 +78,9 @@ all_floors() {
     loops=()
     [ $failed = 0 ] || fail "round $2 failed: a loop of ctr ($1); its error is above"
 }
-# Whether node 0 knows this many live nodes.
+# all_alive COUNT: succeeds if node 0 lists exactly COUNT nodes as alive.
 all_alive() { [ "$(ours cluster nodes | grep -cw alive)" = "$1" ]; }
-# Whether all nine containers run, as node 0 lists them.
+# Succeeds if node 0 lists all nine containers as running.
 nine_run() { [ "$(ours ps | grep -cE '^nine\.[^ ]+ +[^ ]+ +running +[^ (]')" = 9 ]; }
 
 apps() {
@@ -88,7 +88,7 @@ apps() {
     local floor_up=() ours_up=() floor_down=() ours_down=()
     image=docker.io/library/busybox:latest
     lab_up --nodes 3 --containerd each
-    # A daemon responds before it knows all others, and a node that is not known yet gets no containers.
+    # A daemon responds before it has discovered all other nodes, and it places containers only on nodes that it knows.
     wait_for 60 lab all_alive 3
     cat > "$work/nine.json" <<END
 {"name": "nine", "services": [{"name": "main", "image": "$image", "replicas": 9, "network": true,
@@ -97,13 +97,13 @@ END
     for ((round = 0; round <= rounds; round++)); do
         t0=$(now_ms); checked $round ours apps create -f "$work/nine.json"
         t1=$(now_ms)
-        # A create that succeeds can still name replicas that wait for a node: such a round does not count.
+        # A create can succeed while some replicas are still waiting for a node, which would make the timing meaningless.
         nine_run || { ours why nine >&2 || true; fail "round $round failed: not all nine containers run; the reasons are above"; }
         t2=$(now_ms); checked $round ours apps delete nine
         t3=$(now_ms); all_floors up $round
         t4=$(now_ms); all_floors down $round
         t5=$(now_ms)
-        # The first round warms both up, and pulls the image on every node.
+        # The first round is a warm-up, and pulls the image on every node.
         [ $round = 0 ] && continue
         ours_up+=($((t1 - t0))) ours_down+=($((t3 - t2))) floor_up+=($((t4 - t3))) floor_down+=($((t5 - t4)))
     done
@@ -112,7 +112,7 @@ END
     lab_down
 }
 
-# measure WHAT ARGUMENT...: in the background, as a shell takes no signal while it waits for a command.
+# measure WHAT ARGUMENT...: runs cluster_bench.py as a background job, so that the shell can handle signals meanwhile.
 measure() {
     /usr/bin/python3 "$root/Benchmarks/cluster_bench.py" "$@" &
     loops=($!)
@@ -120,7 +120,7 @@ measure() {
     loops=()
 }
 
-# size NODES: a cluster of that many nodes without containerd.
+# size NODES: benchmarks a cluster of that many nodes without containerd.
 size() {
     local t0 t1
     t0=$(now_ms)

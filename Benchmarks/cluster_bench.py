@@ -1,8 +1,8 @@
-"""Measures a cluster that runs (stellar-lab): how long lists take, how fast writes spread, the cost of daemons at rest.
+"""Measures a running stellar-lab cluster: the latency of list commands, write propagation, and the cost of idle daemons.
 
-    cluster_bench.py lists DIRECTORY SCTL            `cluster nodes` and `apps list`, with all nodes alive and with one dead
-    cluster_bench.py writes DIRECTORY PROTOS COUNT   single writes, until 99 % of the nodes and all have them; then 1,000/s for 30 s
-    cluster_bench.py rest DIRECTORY HUB SECONDS      CPU and memory of all daemons, and the bytes between them
+    cluster_bench.py lists DIRECTORY SCTL            times `cluster nodes` and `apps list`, with all nodes alive and with one dead
+    cluster_bench.py writes DIRECTORY PROTOS COUNT   times single writes to 99% and 100% of the nodes, then 1,000 writes/s for 30 s
+    cluster_bench.py rest DIRECTORY HUB SECONDS      measures the CPU, memory and network traffic of idle daemons
     cluster_bench.py load DIRECTORY HUB SCTL APPS REPLICAS   adds apps until there are APPS, then measures commands and idle cost
 """
 
@@ -81,7 +81,7 @@ def lists(directory, sctl):
     measure("all alive")
     if len(all_nodes) > 1:
         os.kill(pid(last), 9)
-        # No node has detected it yet: the list still waits for a response of that node.
+        # The failure has not been detected yet, so a list command may still wait for the killed node.
         measure("one just killed")
         wait("it is dead", lambda: alive() == len(all_nodes) - 1)
         measure("one dead")
@@ -89,7 +89,7 @@ def lists(directory, sctl):
         wait("it is back", lambda: alive() == len(all_nodes))
         times = []
         for victim in all_nodes[1:][-5:]:
-            # Until the others have connected to their peerWatcher again.
+            # Give the nodes time to reconnect to the peers that they watch.
             time.sleep(5)
             times.append(noticed(victim, all_nodes))
             subprocess.run([victim + "/start"], check=True)
@@ -99,7 +99,7 @@ def lists(directory, sctl):
 
 
 def noticed(victim, all_nodes):
-    """Kills a daemon. Returns the seconds until the logs of all others say so."""
+    """Kills a daemon, and returns the seconds until every other node has logged that it is down."""
     logs = {open(node + "/stellar.log"): "" for node in all_nodes if node != victim}
     for log in logs:
         log.seek(0, os.SEEK_END)
@@ -136,7 +136,7 @@ class Databases:
         return database.execute(query, (BUCKET, key)).fetchone() is not None
 
     def seen(self, key, begin):
-        """Seconds from `begin` until 99 % of the nodes and until all have the key."""
+        """Returns the seconds from `begin` until 99% of the nodes have the key, and until all of them do."""
         missing, nearly = list(self.open), None
         end = time.monotonic() + LIMIT
         while missing:
@@ -154,7 +154,7 @@ def datastore(protos):
     import grpc
     from grpc_tools import protoc
 
-    # Google's own messages come with the tools; the generated code goes to a temporary folder.
+    # grpc_tools includes the well-known protobuf types. The generated code goes to a temporary directory.
     folder = tempfile.mkdtemp()
     include = os.path.join(os.path.dirname(protoc.__file__), "_proto")
     arguments = ["", "-I" + protos, "-I" + include, "--python_out=" + folder]

@@ -28,7 +28,7 @@ for ((round = 0; round <= rounds; round++)); do
     quietly inside "$bin/sctl" apps create -f "$work/one.json"; t2=$(now_ms)
     floor_down "${floors}f"; t3=$(now_ms)
     quietly inside "$bin/sctl" apps delete one; t4=$(now_ms)
-    # The first round warms both up.
+    # The first round is a warm-up.
     [ $round = 0 ] && continue
     floor_one+=($((t1 - t0))) ours_one+=($((t2 - t1))) floor_downs+=($((t3 - t2))) ours_down+=($((t4 - t3)))
 done

@@ -1,4 +1,4 @@
-"""A part of changes.sh: kills victim.main.0 again and again, and measures until when this host leads clients to it.
+"""Repeatedly kills victim.main.0, and measures how long DNS and the proxy still send clients to it. Used by changes.sh.
 
 usage: death_bench.py DEATHS NAMESERVER NAMESPACE_OF_THE_REPLICA COMMAND_THAT_LISTS_TASKS...
 """
@@ -16,7 +16,7 @@ if "--help" in sys.argv:
     print(__doc__)
     sys.exit()
 
-# Shorter than the delay of the replica's restart.
+# Must be shorter than the replica's restart delay.
 WATCHED_SECONDS = 1.1
 QUERY = b"\0\1\1\0\0\1\0\0\0\0\0\0\5tasks\6victim\4main\7stellar\0\0\1\0\1"
 
@@ -36,7 +36,7 @@ def is_named(nameserver):
 
 
 def refusals(witness):
-    """The replica's network outlives its process, and counts each connection that it refuses."""
+    """Returns the number of TCP resets sent from the replica's network namespace, which outlives the replica's process."""
     with open(f"/proc/{witness.pid}/net/snmp") as counters:
         names, values = (line.split() for line in counters if line.startswith("Tcp:"))
     return values[names.index("OutRsts")]

@@ -10,6 +10,10 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
+if sys.argv[1:] == ["--help"]:
+    print(__doc__)
+    sys.exit()
+
 port, version, *command = sys.argv[1:]
 
 

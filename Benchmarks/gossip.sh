@@ -4,7 +4,8 @@
 # Compares clusters of `gossip-node` (release build) and Serf agents on this machine, with the same number of nodes, profile
 # (lan) and network namespace.
 #
-# Needs root (a network namespace, whose loopback counts the bytes) and serf. GOSSIP_NODE: a built gossip-node.
+# Needs serf, and root to create a network namespace in which loopback traffic can be counted. Set GOSSIP_NODE to the path of
+# a gossip-node binary to skip building it.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

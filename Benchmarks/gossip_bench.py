@@ -1,6 +1,6 @@
-"""Measures clusters of real processes, ours and Serf's in turn: how long until every node knows every node, the cost of an
-idle node, false positives (nodes wrongly reported dead), and how fast a killed node or a lost machine is detected. gossip.sh runs it in a
-network namespace of its own.
+"""Compares clusters of gossip-node and Serf processes. Measures how long membership takes to converge, the cost of an idle
+node, false positives (nodes wrongly reported dead), and how fast a killed process or a lost machine is detected. gossip.sh
+runs this script in a separate network namespace.
 
     gossip_bench.py GOSSIP_NODE NODES[,NODES...] ROUNDS IDLE_SECONDS BUSY_SECONDS
 """
@@ -71,7 +71,7 @@ class Cluster:
         self.processes.append(process)
 
     def is_listening(self):
-        """Whether a socket listens (0A) on the first port. Sockets of an earlier cluster in other states do not count."""
+        """Returns whether the first node's port is in state LISTEN (0A). Ignores sockets left by an earlier cluster."""
         with open("/proc/net/tcp") as table:
             rows = [line.split() for line in table]
         return any(row[1].endswith(":%04X" % 10000) and row[3] == "0A" for row in rows)
@@ -105,8 +105,8 @@ class Cluster:
             self.read(left)
 
     def wait_for_all(self):
-        """Seconds from the start of the first node until 99 % of the nodes know each other, and until all do. A lost update
-        arrives with the next push/pull, up to a minute later."""
+        """Returns the seconds from the start of the first node until membership is 99% complete, and until it is complete.
+        A lost update arrives with the next push/pull, up to a minute later."""
         known = lambda: sum(len(names) for names in self.joined)
         self.wait(lambda: known() >= 0.99 * self.count**2, "99 % of the nodes know each other")
         nearly = time.monotonic() - self.began
@@ -131,9 +131,9 @@ class Cluster:
         return statistics.median(values)
 
     def kill(self, victim, killed, is_silent):
-        """Seconds until the first and until the last node detects it, and the number of false positives meanwhile.
+        """Kills a node. Returns the seconds until the first and the last node detect it, and the number of false positives.
 
-        is_silent: as a machine without power, which refuses nothing."""
+        is_silent: also drops packets to the node, like a machine that lost power, so that no connection is refused."""
         self.failed = []
         if is_silent:
             firewall("add rule inet bench input meta l4proto { tcp, udp } th dport %d drop" % (10000 + victim))
@@ -161,7 +161,7 @@ def firewall(command):
 
 
 def sent_over_loopback():
-    """Bytes and packets; /proc/net/dev shows this process's network namespace; /sys/class/net can show another."""
+    """Returns the bytes and packets sent. Reads /proc/net/dev, because /sys/class/net can show another network namespace."""
     with open("/proc/net/dev") as table:
         fields = next(line for line in table if line.lstrip().startswith("lo:")).split(":")[1].split()
     return int(fields[8]), int(fields[9])
@@ -180,7 +180,7 @@ def measure(kind, program, count, idle, busy):
     try:
         cluster.wait_for_all()
         result = {}
-        # Until the updates of the joins are sent.
+        # Wait for the gossip about the joins to finish.
         cluster.rest_for(20)
         cluster.failed = []
         before = cluster.usage()
@@ -203,7 +203,7 @@ def measure(kind, program, count, idle, busy):
         result["wrongly reported dead, all cores busy"] = len(cluster.failed)
         kills, victims = [], []
         for index in range(2 * KILLS):
-            # With many dead nodes it would be a smaller cluster.
+            # Start a new cluster once a fifth of the nodes are dead, so that its size stays close to `count`.
             if len(victims) >= count // 5:
                 cluster.end()
                 cluster, victims = Cluster(kind, program, count), []
@@ -223,7 +223,7 @@ def measure(kind, program, count, idle, busy):
 
 
 def main():
-    # SIGTERM, too, ends the processes.
+    # Exit through the `finally` blocks on SIGTERM, so that the child processes are killed.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     program, sizes, rounds, idle, busy = sys.argv[1], sys.argv[2], *map(int, sys.argv[3:6])
     firewall("add table inet bench; add chain inet bench input { type filter hook input priority 0; }")

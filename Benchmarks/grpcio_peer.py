@@ -1,4 +1,4 @@
-"""Python's grpcio (gRPC's C core) as the peer of rpc-bench: the same server and the same client.
+"""The server and client of rpc-bench, implemented with Python's grpcio (gRPC's C core) for comparison.
 
     grpcio_peer.py serve                         prints "PORT n"
     grpcio_peer.py unary PORT CALLS CONCURRENCY  prints calls per second, median and p99 in microseconds
@@ -17,7 +17,7 @@ import time
 
 import grpc
 
-# The same limit as the project's, 16 MiB. gRPC's default of 4 MiB would be enough for the measured messages.
+# Matches StellarRPC's limit of 16 MiB, although the measured messages also fit in gRPC's default of 4 MiB.
 OPTIONS = [("grpc.max_receive_message_length", 16 << 20)]
 
 

@@ -5,10 +5,10 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 lab_setup 3
-# The gate is the default of min_healthy_time.
+# gate_ms is the services' min_healthy_time (the default value), and lost_ms is their lost_after.
 gate_ms=5000 lost_ms=10000
 
-# deploy APP REPLICAS VERSION [FIELDS]: prints its milliseconds.
+# deploy APP REPLICAS VERSION [FIELDS]: deploys the app, and prints the elapsed time in milliseconds.
 deploy() {
     cat > "$work/app.json" <<END
 {"name": "$1", "services": [{"name": "main", "image": "busybox", "replicas": $2, ${4-} "stop_grace_period": "1ms",

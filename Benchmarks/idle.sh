@@ -12,7 +12,7 @@ seconds=${1:-10}
 # ticks PID: CPU time so far, in ms (proc(5), utime and stime of /proc/PID/stat).
 ticks() { awk -v hz="$(getconf CLK_TCK)" '{print ($14 + $15) * 1000 / hz}' "/proc/$1/stat"; }
 
-# at_rest WHAT MEGABYTES MILLISECONDS: measures the daemon, with its limits.
+# at_rest WHAT MEGABYTES MILLISECONDS: prints the daemon's memory and CPU use next to the given limits.
 at_rest() {
     local before after rss anon
     before=$(ticks "$stellar_pid")

@@ -12,7 +12,7 @@ nodes=${1:-10}
 deploys=${2:-300}
 lab_setup "$nodes"
 registry=10.77.0.254:5000
-# buildah makes an image name of a layout's path, which therefore must be in lower case.
+# buildah derives an image name from a layout's path, which must be lower case. Use relative paths to ensure that.
 cd "$work"
 
 in_hub() { nsenter --net="/run/netns/${prefix}hub" -- "$@"; }
@@ -46,7 +46,7 @@ image base scratch 198
 quietly on 0 images push "$work/base" --name large:0
 ours=() theirs=()
 for round in 1 2 3 4 5; do
-    # The new layer has 1 MB, and the base image has busybox.
+    # Add only a 1 MB layer. The base image already contains busybox.
     container=$(buildah from --quiet "oci:base")
     head -c 1000000 /dev/urandom > "$work/data"
     buildah copy --quiet "$container" "$work/data" /changed > /dev/null

@@ -1,5 +1,5 @@
-# Helpers of the benchmarks: a network namespace, a containerd, a registry and a stellar of their own, removed at exit.
-# Source it; then call bench_setup and the start_* functions that are needed.
+# Shared functions for the benchmarks. They set up a private network namespace, containerd, registry and daemon, and remove
+# them at exit. Source this file, call bench_setup, and then call the start_* functions that you need.
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 source "$root/scripts/lib.sh"
@@ -15,11 +15,11 @@ median() { printf '%s\n' "$@" | sort -n | awk '{a[NR] = $1} END {print (NR % 2) 
 # ratio A B: A / B with two decimals.
 ratio() { awk -v a="$1" -v b="$2" 'BEGIN {printf "%.2f", a / b}'; }
 
-# paired "A..." "B...": the median of the ratios of rounds. A machine's speed drifts less within a round than between two.
+# paired "A..." "B...": the median of the per-round ratios A / B. Pairing by round cancels out drift in the machine's speed.
 # shellcheck disable=SC2046,SC2086
 paired() { printf '%.2f' "$(median $(paste <(printf '%s\n' $1) <(printf '%s\n' $2) | awk '{print $1 / $2}'))"; }
 
-# wait_for SECONDS WHAT COMMAND...: runs the command until it succeeds; fails with the end of $work/WHAT.log.
+# wait_for SECONDS WHAT COMMAND...: retries the command until it succeeds. On timeout, prints the end of $work/WHAT.log and exits.
 wait_for() {
     local end=$((SECONDS + $1)) what=$2
     shift 2
@@ -45,7 +45,7 @@ bench_setup() {
     trap bench_teardown EXIT
 }
 
-# lab_setup NODES: instead of bench_setup, a lab of hosts with the release programs, removed at exit.
+# lab_setup NODES: starts a multi-node lab with the release binaries, and removes it at exit. Use it instead of bench_setup.
 lab_setup() {
     prepare
     prefix=bst$$
@@ -59,15 +59,15 @@ lab_teardown() {
     rm -rf "$work"
 }
 lab() { "$root/.build/debug/stellar-lab" "$@" --directory "$work/lab" --prefix "$prefix"; }
-# on NODE ARGUMENT...: sctl at a node of the lab.
+# on NODE ARGUMENT...: runs sctl against a lab node.
 on() { "$bin/sctl" --addr "unix://$work/lab/$1/state/stellar.sock" "${@:2}"; }
 # in_host NODE COMMAND...
 in_host() { nsenter --net="/run/netns/${prefix}n$1" -- "${@:2}"; }
 
-# Runs a command in the benchmark's network namespace (not by `ip netns exec`, whose mount namespace hides others).
+# Runs a command in the benchmark's network namespace. Avoids `ip netns exec`, whose private mount namespace would hide mounts.
 inside() { nsenter --net="/run/netns/$netns" -- "$@"; }
 
-# background NAME COMMAND...: starts the command inside, with its output in $work/NAME.log; it ends at exit.
+# background NAME COMMAND...: starts the command in that namespace, logging to $work/NAME.log. It is killed at exit.
 background() {
     local name=$1
     shift
@@ -106,7 +106,7 @@ END
     wait_for 20 registry inside curl -sf http://127.0.0.1:5000/v2/
 }
 
-# Sets $image: a redis, in the registry.
+# Pushes a Redis image to the registry, and sets $image to its name.
 push_image() {
     image=127.0.0.1:5000/bench/redis:latest
     inside "$root/scripts/make-image.sh" "$image" > /dev/null
@@ -119,8 +119,8 @@ start_stellar() {
     wait_for 20 stellar inside "$bin/sctl" version
 }
 
-# The raw floor of one networked container: the same steps by hand, in the network namespace of `inside` and on the
-# containerd of `ctr`: a network namespace, the CNI bridge plugin with host-local, `ctr run -d`. Names begin with $floors.
+# The baseline ("floor") for one networked container: create a network namespace, run the CNI bridge plugin with host-local,
+# and run `ctr run -d`. These functions use $netns and $ctr. Container IDs must start with $floors to be cleaned up.
 floors=bench-$$-
 floor_cni() { # floor_cni ADD|DEL ID
     local plugins=/usr/lib/cni
@@ -150,7 +150,7 @@ bench_teardown() {
     set +e
     # The daemon would restart the tasks that are removed below.
     [ -z "${stellar_pid:-}" ] || { kill "$stellar_pid"; wait "$stellar_pid"; } 2> /dev/null
-    # Not every benchmark has a containerd, and ctr waits ten seconds for one.
+    # Some benchmarks do not start containerd, and ctr would wait ten seconds for it.
     if [ -S "$work/containerd.sock" ]; then
         for task in $(ctr --address "$work/containerd.sock" --namespace default tasks ls -q 2> /dev/null); do
             ctr --address "$work/containerd.sock" --namespace default tasks rm --force "$task" > /dev/null 2>&1
@@ -161,9 +161,9 @@ bench_teardown() {
         for _ in $(seq 100); do kill -0 "${pids[i]}" 2> /dev/null || break; sleep 0.05; done
         kill -9 "${pids[i]}" 2> /dev/null
     done
-    # Only the mounts of this run: everything below its folder.
+    # Unmount only this run's mounts, which are all below $work.
     awk -v w="$work/" 'index($2, w) == 1 {print $2}' /proc/mounts | sort -r | while read -r m; do umount -l "$m"; done
-    # A floor that broke off leaves its network namespaces.
+    # An interrupted baseline run leaves its network namespaces behind.
     for name in $(ip netns list | awk -v p="$floors" 'index($1, p) == 1 {print $1}'); do ip netns delete "$name"; done
     ip netns delete "$netns"
     rm -rf "$work"

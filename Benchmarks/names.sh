@@ -15,7 +15,7 @@ printf 'far.example.org A\n' > "$work/cached"
 printf 'n1.bench.test A\n' > "$work/one"
 seq "$count" | sed 's/.*/n&.bench.test A/' > "$work/many"
 
-# What the others forward to: a dnsmasq of its own.
+# A separate dnsmasq is the upstream server for all three nameservers.
 background world dnsmasq --no-daemon --no-resolv --no-hosts --port=5300 --listen-address=127.0.0.1 --bind-interfaces \
     --address=/far.example.org/10.1.1.1 --local-ttl=300
 start_stellar --upstream-dns-addr 127.0.0.1:5300
@@ -23,7 +23,7 @@ for number in $(seq "$count"); do
     inside "$bin/sctl" nameserver create "n$number.bench.test" 10.0.0.1 > /dev/null
 done
 ours=$(inside ip -4 -o address show dev stellar0 | awk '{sub("/.*", "", $4); print $4}')
-# All three at one address, so that their packets pass the same rules of the firewall.
+# All three listen on the same address, so that their packets pass through the same firewall rules.
 background dnsmasq dnsmasq --no-daemon --no-resolv --no-hosts --port=5302 --listen-address="$ours" --bind-interfaces \
     --server=127.0.0.1#5300 --cache-size=10000 \
     --conf-file=<(seq "$count" | sed 's/.*/host-record=n&.bench.test,10.0.0.1/')
@@ -41,7 +41,7 @@ background echo "$work/names_floor" "$ours" 5303
 declare -A server=([ours]="-s $ours" [unbound]="-s $ours -p 5301" [dnsmasq]="-s $ours -p 5302" [echo]="-s $ours -p 5303")
 for port in 5301 5302 5303; do wait_for 10 unbound inside dig "@$ours" -p $port n1.bench.test; done
 
-# rate WHO FILE: queries per second; a wrong or lost answer ends the benchmark.
+# rate WHO FILE: prints queries per second. Exits if any response has an error code.
 rate() {
     # shellcheck disable=SC2086
     inside dnsperf ${server[$1]} -d "$work/$2" -l "$seconds" -c 8 -T 1 -q 100 > "$work/out" 2>&1 || { cat "$work/out" >&2; fail "dnsperf failed"; }
@@ -64,7 +64,7 @@ for file in one many cached; do
     done
 done
 
-# p99 WHO: microseconds, at 5,000 queries a second.
+# p99 WHO: prints the p99 latency in microseconds, at 5,000 queries per second.
 p99() {
     # shellcheck disable=SC2086
     inside dnsperf ${server[$1]} -d "$work/many" -l "$seconds" -Q 5000 -v > "$work/out" 2>&1
@@ -82,9 +82,9 @@ for who in unbound dnsmasq; do
         "$(paired "${ends[ours]}" "${ends[$who]}")"
 done
 
-# Records stand in for 10,000 replicas, which no machine runs: both change the zone by the same function.
+# One machine cannot run 10,000 replicas, so use DNS records instead. Both update the zone through the same function.
 seq $((count + 1)) 10000 | inside xargs -P 4 -I N "$bin/sctl" nameserver create nN.bench.test 10.0.0.1 > /dev/null
-# change NUMBER: milliseconds of a command that changes a name. The first query after it must have the new address.
+# change NUMBER: adds a record, and prints the elapsed milliseconds. The very next query must return the new address.
 change() {
     local start
     start=$(now_ms)

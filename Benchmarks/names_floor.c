@@ -1,4 +1,4 @@
-// The most that dnsperf can get of any nameserver on this machine: each query comes back as its own response.
+// Echoes each DNS query as its own response, to measure the highest rate that dnsperf can reach on this machine.
 //
 //     names_floor ADDRESS PORT
 
@@ -17,7 +17,7 @@ int main(int count, char **words) {
     static unsigned char texts[batch][bytes];
     struct iovec parts[batch];
     struct mmsghdr messages[batch];
-    // It does not sleep under load: to wake it would cost the client time.
+    // Busy-poll under load, because waking a sleeping server would slow the client down.
     for (int idle = 0;; idle++) {
         for (int i = 0; i < batch; i++) {
             parts[i] = (struct iovec){texts[i], bytes};

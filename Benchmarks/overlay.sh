@@ -17,7 +17,7 @@ names=()
 cleanup() {
     bench_teardown
     for name in "${names[@]}"; do
-        # Processes of wireguard-go end with their devices, and would keep the namespaces.
+        # Delete the WireGuard devices first, so that the wireguard-go processes exit and release the namespace.
         for device in $(ip -n "$name" -o link 2> /dev/null | grep -oE ' wg[^:@]+'); do ip -n "$name" link delete "$device"; done
         ip netns delete "$name" 2> /dev/null
     done
@@ -49,7 +49,7 @@ add_host() {
     ip -n "$host" link set eth0 up
 }
 
-# Each host's devices have names of their own: the hosts share /run, where wireguard-go has a socket for each.
+# Device names must be unique across hosts, because the hosts share /run, where wireguard-go creates a socket per device.
 
 # add_container NUMBER SUBNET MTU: makes a container on the host's bridge, at the second address of the subnet.
 add_container() {

@@ -20,7 +20,7 @@ END
 quietly inside "$bin/sctl" apps create -f "$work/web.json"
 address=$(inside "$bin/sctl" apps inspect web | awk '/Address:/ {print $2}')
 
-# caddy NAME CONFIGURATION [PREFIX...]: a Caddy with this Caddyfile.
+# caddy NAME CONFIGURATION [PREFIX...]: starts Caddy with this Caddyfile. PREFIX is a wrapper command, such as nsenter.
 caddy() {
     mkdir -p "$work/$1"
     printf '{\n  admin off\n  auto_https off\n}\n%s\n' "$2" > "$work/$1/Caddyfile"

@@ -22,7 +22,7 @@ put() {
     echo "\"digest\":\"$digest\",\"size\":$(stat -c %s "$1")"
 }
 
-# Each layer has 25 MB compressed, of text that gzip makes a quarter smaller.
+# Each layer is 25 MB when compressed. It contains base64 text, which gzip shrinks by a quarter.
 layers="" diff_ids=""
 for number in 1 2 3 4; do
     mkdir -p "$work/image/data"

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# rpc.sh [ROUNDS [CALLS]]: compares StellarRPC with Python's grpcio (gRPC's C core): servers under
-# h2load, clients against each of the servers, and a stream of 1 GB with its memory (5 rounds of 20000 calls).
+# rpc.sh [ROUNDS [CALLS]]: compares StellarRPC with Python's grpcio (gRPC's C core). Measures both servers under h2load,
+# both clients against each server (5 rounds of 20000 calls), and the throughput and memory use of a 1 GB stream.
 #
-# Needs h2load (nghttp2-client) and python3-grpcio. RPC_BENCH: a built rpc-bench. Each line has our figure, grpcio's, and the
-# ratio of the two.
+# Each output line shows StellarRPC's result, grpcio's result, and their ratio. Needs h2load (nghttp2-client) and
+# python3-grpcio. Set RPC_BENCH to the path of an rpc-bench binary to skip building it.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -14,7 +14,7 @@ python=/usr/bin/python3
 
 bench=${RPC_BENCH:-}
 if [ -z "$bench" ]; then
-    # Without the switch, SwiftPM uses an old plan when the package above has new files.
+    # With manifest caching, SwiftPM reuses a stale build plan after files are added to the parent package.
     build=(
         swift build --package-path Benchmarks --scratch-path .build-bench -c release --static-swift-stdlib
         --disable-build-manifest-caching
@@ -26,7 +26,7 @@ work=$(mktemp -d /tmp/stellar-bench.XXXXXX)
 servers=()
 trap 'kill "${servers[@]}" 2> /dev/null || true; rm -rf "$work"' EXIT
 
-# start NAME COMMAND...: starts a server; sets $port and $server (its process).
+# start NAME COMMAND...: starts a server, and sets $port and $server (its PID).
 start() {
     local name=$1
     shift
@@ -44,13 +44,13 @@ theirs=$port theirs_pid=$server
 # An empty message: not compressed, length 0.
 printf '\0\0\0\0\0' > "$work/body"
 
-# load PORT STREAMS: calls per second, and median and p99 of a call in microseconds, of $calls calls over 8 connections
-# with STREAMS calls open at a time on each.
+# load PORT STREAMS: sends $calls calls over 8 connections, with STREAMS concurrent calls on each. Prints calls per second,
+# and the median and p99 latency in microseconds.
 load() {
     rm -f "$work/log"
     h2load -c 8 -m "$2" -t 1 -n "$calls" --data="$work/body" -H 'content-type: application/grpc' -H 'te: trailers' \
         --log-file="$work/log" "http://127.0.0.1:$1/bench.Bench/Empty" > "$work/out"
-    # HTTP 200 does not show that the call succeeded (a grpc-status comes later); a failed call would show in the rates.
+    # h2load checks only the HTTP status, not the grpc-status trailer, so a gRPC error would show up only in the rates.
     grep -q "$calls succeeded, 0 failed" "$work/out" || { cat "$work/out" >&2; fail "calls failed"; }
     echo "$(awk '/^finished in/ {print int($4)}' "$work/out")" \
         "$(cut -f 3 "$work/log" | sort -n | awk '{a[NR] = $1} END {print a[int(NR * 0.5)], a[int(NR * 0.99)]}')"
@@ -77,7 +77,7 @@ unary() {
     esac
 }
 
-# Both warm up, then take turns.
+# Warm up both servers, then alternate between them.
 load "$ours" 1 > /dev/null
 load "$theirs" 1 > /dev/null
 for ((round = 0; round < rounds; round++)); do
@@ -97,9 +97,9 @@ report "client, 8 calls at a time, our server" client
 report "client, 8 calls at a time, grpcio's server" cross
 report "client, 1 call at a time, our server" alone
 
-# highest PID: the highest resident memory that the process had, in MB (proc(5), VmHWM).
+# highest PID: prints the process's peak resident memory in MB (VmHWM in proc(5)).
 highest() { awk '/^VmHWM/ {printf "%.1f", $2 / 1024}' "/proc/$1/status" 2> /dev/null || true; }
-# stream COMMAND...: runs a client; sets $rate (MB per second) and $memory (its highest resident memory).
+# stream COMMAND...: runs a client, and sets $rate (MB per second) and $memory (its peak resident memory).
 stream() {
     local now client
     "$@" > "$work/stream" &

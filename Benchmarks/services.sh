@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# services.sh [ROUNDS [SECONDS]]: measures TCP throughput between two containers through a service address and directly, in
-# turn (5 rounds of 3 seconds).
+# services.sh [ROUNDS [SECONDS]]: compares TCP throughput between two containers through a service address and over a direct
+# connection (5 rounds of 3 seconds).
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

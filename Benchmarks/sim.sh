@@ -2,7 +2,8 @@
 # sim.sh [NODES [SECONDS]]: measures the simulated cluster (1,000 nodes for 60 simulated seconds), and how long it takes to
 # decode an alive message. Prints the goal beside each figure.
 #
-# GOSSIP_SIM: a built gossip-sim (release). valgrind, if it is installed, counts the allocations: the difference of two runs.
+# Set GOSSIP_SIM to the path of a release build of gossip-sim to skip building it. If valgrind is installed, the script also
+# counts allocations per message, from the difference between two runs.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -11,7 +12,7 @@ nodes=${1:-1000}
 seconds=${2:-60}
 sim=${GOSSIP_SIM:-$(scripts/gossip-sim.sh)}
 
-# Not every valgrind can read the debugging information of every compiler.
+# Strip the binary, because valgrind cannot read the debug information of some compilers.
 stripped=$(mktemp /tmp/stellar-bench-sim.XXXXXX)
 trap 'rm -f "$stripped"' EXIT
 strip -o "$stripped" "$sim"
@@ -28,7 +29,7 @@ for metadata in 0 100; do
     printf '%-52s %8s ns  goal 2000 ns\n' "decode: alive message, $metadata bytes of metadata" \
         "$(value "$decode" decode_nanoseconds)"
     command -v valgrind > /dev/null || continue
-    # allocations COUNT: of a run that decodes that many messages.
+    # allocations COUNT: prints the number of allocations in a run that decodes COUNT messages.
     allocations() {
         valgrind "$stripped" decode --metadata "$metadata" --count "$1" 2>&1 > /dev/null |
             awk '/total heap usage/ {gsub(",", ""); print $5}'

@@ -25,7 +25,7 @@ done
 ours=$(median $ours) floor=$(median $floor)
 printf '%-44s %6s us   ctr  %6s us   ratio %s\n' "exec true" "$ours" "$floor" "$(ratio "$ours" "$floor")"
 
-# lines NODE: microseconds from the time of each line in the log until it is here.
+# lines NODE: follows the log through NODE, and prints the microseconds from each line's timestamp to its arrival.
 lines() {
     { timeout 5 "$bin/sctl" --addr "unix://$work/lab/$1/state/stellar.sock" -o json logs -f -n 1 bench || true; } |
         python3 -u -c '

@@ -1,6 +1,7 @@
-// The least that a client certificate costs a new process: OpenSSL's start, the files, and one handshake in memory.
+// Measures the minimum cost of a client certificate for a new process: initializing OpenSSL, loading the certificates
+// and the key, and one in-memory handshake.
 //
-//     tls_floor PEM     prints microseconds. PEM has a certificate, its authority and its key, in this order.
+//     tls_floor PEM     prints microseconds. PEM contains a certificate, its CA certificate and its key, in this order.
 
 #include <openssl/ssl.h>
 #include <stdlib.h>
@@ -12,7 +13,7 @@ static long now(void) {
     return time.tv_sec * 1000000 + time.tv_nsec / 1000;
 }
 
-// The next block of a PEM file, as DER.
+// Reads the next block of a PEM file as DER, and returns its length.
 static long next(BIO *file, const unsigned char **bytes) {
     char *label, *header;
     long count;
@@ -23,9 +24,9 @@ static long next(BIO *file, const unsigned char **bytes) {
 int main(int count, char **words) {
     if (count != 2) return 64;
     long start = now();
-    // One context for both sides: a server has its own before the client starts.
+    // Both sides share one context, because a real server has created its context before the client starts.
     SSL_CTX *context = SSL_CTX_new(TLS_method());
-    // Each block is decoded once, and with its type: OpenSSL's functions for files take twice as long.
+    // Decode each block once, as a known type. OpenSSL's file loading functions take twice as long.
     BIO *file = BIO_new_file(words[1], "r");
     const unsigned char *bytes;
     long length = next(file, &bytes);
@@ -42,7 +43,7 @@ int main(int count, char **words) {
     BIO_new_bio_pair(&near, 0, &far, 0);
     SSL_set_bio(client, near, near);
     SSL_set_bio(server, far, far);
-    // Each side waits once for the other.
+    // The first call on each side stops to wait for the peer. The second completes the handshake.
     if (SSL_connect(client) >= 0 || SSL_accept(server) >= 0) return 1;
     if (SSL_connect(client) != 1 || SSL_accept(server) != 1) return 1;
     printf("%ld\n", now() - start);

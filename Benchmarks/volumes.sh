@@ -23,7 +23,7 @@ END
 data() { echo "$work/lab/$1/data/volumes/bench.data/data"; }
 received() { in_host "$1" awk '/eth0:/ {print $2}' /proc/net/dev; }
 
-# gap NODE: the longest pause of the service in milliseconds, since the last call.
+# gap NODE: prints the service's longest pause since the last call, in milliseconds.
 gap() {
     sleep 1
     awk 'NR > 1 && $1 - last > longest {longest = $1 - last} {last = $1} END {printf "%d", longest * 1000}' "$(data "$1")/beats"

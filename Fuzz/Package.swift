@@ -2,8 +2,8 @@
 
 import PackageDescription
 
-// One libFuzzer program with a target for each decoder. run.sh builds it with
-// `swift build --package-path Fuzz -Xswiftc -sanitize=fuzzer`, which instruments the libraries' code for coverage, too.
+// A single libFuzzer binary with a fuzz target for each decoder. run.sh builds it with
+// `swift build --package-path Fuzz -Xswiftc -sanitize=fuzzer`, which also instruments the libraries for coverage.
 let package = Package(
     name: "stellar-fuzz",
     dependencies: [

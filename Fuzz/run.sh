@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# run.sh [SECONDS [TARGET...]]: fuzzes each decoder for SECONDS (60); all TARGETs unless some are given. First runs all inputs
-# again that failed before (FailCases/TARGET). Keeps a new failing input there; exits with 1 if an input fails.
+# run.sh [SECONDS [TARGET...]]: fuzzes each TARGET (default: all) for SECONDS (60). First replays the inputs that failed in
+# the past, from FailCases/TARGET. Saves new failing inputs there, and exits with status 1 if any input fails.
 #
-# FUZZ_BIN: a built StellarFuzz.
+# Set FUZZ_BIN to the path of a StellarFuzz binary to skip building it.
 set -euo pipefail
 source "$(dirname "$0")/../scripts/lib.sh"
 help_if_requested "$@"
@@ -19,7 +19,7 @@ if [ -z "${FUZZ_BIN:-}" ]; then
     FUZZ_BIN=$("${build[@]}" --show-bin-path 2> /dev/null)/StellarFuzz
 fi
 bin=$FUZZ_BIN
-# Without this, Swift's runtime handles the signal of a crash before libFuzzer, which keeps the input.
+# Otherwise the Swift runtime handles a crash signal before libFuzzer can save the input.
 export SWIFT_BACKTRACE=enable=no
 
 FUZZ_TLS=$(mktemp -d)

@@ -23,7 +23,7 @@ checksum() { sha256sum "$@" | cut -d' ' -f1; }
 restarts() { systemctl show --property NRestarts --value stellar; }
 daemon_pid() { systemctl show --property MainPID --value stellar; }
 
-# setting NAME DEFAULT: a string from the configuration file.
+# setting NAME DEFAULT: prints a string setting from the configuration file, or DEFAULT if it is not set.
 setting() { sed -n "s/.*\"$1\" *: *\"\([^\"]*\)\".*/\1/Ip" $config 2> /dev/null | grep . || echo "$2"; }
 
 # put FILE MODE PATH: replaces PATH so that a power cut leaves the old or the new content.
@@ -68,7 +68,7 @@ facts() {
     cat $config 2> /dev/null || true
 }
 
-# Only missing programs count: installing Debian's containerd would remove Docker's, and Docker with it.
+# Checks for binaries, not packages, because installing Debian's containerd would remove Docker's containerd and Docker.
 missing_packages() {
     for pair in caddy:caddy containerd:containerd iptables:iptables ping:iputils-ping rsync:rsync runc:runc tini:tini \
         wg:wireguard-tools zstd:zstd; do
@@ -111,7 +111,7 @@ install_packages() {
 mask_caddy() {
     [ ! -L /etc/systemd/system/caddy.service ] || return 0
     systemctl -q disable --now caddy 2> /dev/null || true
-    # A unit that the user wrote stays, but is disabled.
+    # If the user wrote their own unit, leave it disabled instead of masking it.
     [ ! -e /etc/systemd/system/caddy.service ] || return 0
     touch $caddy_mark
     systemctl -q mask caddy 2> /dev/null
@@ -167,8 +167,8 @@ peers() { printf '%s\n' "$1" | sed -n 's/^peers: //p'; }
 problems() { printf '%s\n' "$1" | grep -c '^problem: ' || true; }
 recent_log() { journalctl --unit stellar --lines 10 --no-pager --output cat; }
 
-# await_daemon BINARY SECONDS [HEALTH]: waits until one daemon process has responded for SECONDS. With the HEALTH of an
-# earlier daemon, it must also see as many peers, and have no more problems.
+# await_daemon BINARY SECONDS [HEALTH]: waits until the daemon has responded for SECONDS without restarting. If HEALTH (the
+# previous daemon's report) is given, the daemon must also have at least as many peers, and no more problems.
 await_daemon() {
     deadline=$(($(date +%s) + 120)) last_try=$(($(restarts) + 2)) pid='' since='' now=''
     while [ "$(date +%s)" -lt $deadline ] && [ "$(restarts)" -le $last_try ] && ! systemctl -q is-failed stellar; do
@@ -224,7 +224,7 @@ received() {
     cat received
 }
 
-# reach FROM TO: prints "yes" if an address in this node's container subnet reaches one in another node's.
+# reach FROM TO: prints "yes" if FROM, an address in this node's container subnet, can ping TO, in another node's subnet.
 reach() {
     for _ in $(seq 15); do
         if ping -c 1 -W 1 -I "$1" "$2" > /dev/null 2>&1; then echo yes && return; fi
@@ -265,7 +265,7 @@ replace() {
     cp $binary previous
     cp $unit previous.service
     before=$(health ./previous)
-    # The version that is known to work judges the new one.
+    # Check the new daemon's health with the previous binary, which is known to work.
     judge=./previous
     [ -n "$(peers "$before")" ] || judge=$binary
     switch_to stellar
@@ -316,14 +316,14 @@ remove_network() {
     ip route flush proto 83 2> /dev/null || true
 }
 
-# Removes what `install` added, except the packages. Prints the directory that now has the node's data.
+# Undoes `install`, but keeps the packages. Moves the node's data to a backup directory, and prints that directory's path.
 uninstall() {
     lock
     stop
     data=$(setting DataDir /var/lib/stellar)
     kept=$data/removed-$(date +%Y%m%d-%H%M%S)
     if [ -d "$data" ]; then
-        # A subdirectory, because the data directory may be a mount point.
+        # Use a subdirectory, because the data directory may be a mount point.
         mkdir -m 700 "$kept"
         find "$data" -mindepth 1 -maxdepth 1 ! -name 'removed-*' ! -name lost+found -exec mv -t "$kept" {} +
         [ ! -e $config ] || mv $config "$kept"

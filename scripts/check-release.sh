@@ -25,7 +25,7 @@ for folder in Sources/*/; do
     [ ! -e "$folder/main.swift" ] || library=()
     swiftc "${flags[@]}" "${library[@]}" -module-name "${module//-/_}" "${files[@]}" || { echo "FAIL $module" >&2; failed=1; }
 done
-# The fuzz package has a build of its own, which nothing else starts.
+# The fuzz targets are a separate package, which no other check builds.
 modules=$(mktemp -d)
 trap 'rm -rf "$modules"' EXIT
 printf 'module CFuzzer { umbrella "%s" export * }\n' "$PWD/Fuzz/Sources/CFuzzer/include" > "$modules/module.modulemap"

@@ -12,6 +12,6 @@ quietly scripts/release.sh
 first=$(((RANDOM << 15) + RANDOM))
 ranges=${1:-$first-$((first + 63))}
 [[ $ranges =~ ^[0-9]+(-[0-9]+)?(,[0-9]+(-[0-9]+)?)*$ ]] || { echo "$0: '$ranges' is not a list of seeds such as 7,9,100-200" >&2; exit 1; }
-# The tasks of a crashed daemon never end and keep their memory, so each process takes some seeds only.
+# The tasks of a crashed simulated daemon never finish or free their memory, so each process runs at most 100 seeds.
 for range in ${ranges//,/ }; do seq "${range%-*}" "${range#*-}"; done | xargs -n 100 | tr ' ' , |
     xargs -n 1 -P "$(nproc)" bin/stellar-simulator "${@:2}" --seeds

@@ -14,7 +14,7 @@ if [ ! -d "$demo" ] && [ ! -d "$run" ]; then
     exit 0
 fi
 
-# Containers outlive their containerd, and only a containerd removes them properly: the demo's starts again for that.
+# Containers outlive containerd, and only containerd can remove them cleanly, so restart the demo's containerd if needed.
 socket=$system_socket
 if [ -e "$demo/containerd.toml" ]; then
     socket=$demo_socket
@@ -36,7 +36,7 @@ delete_apps() {
     done
 }
 
-# Removes what the daemon left because it was killed.
+# Removes the containers, leases, images, snapshots and content that remain in the demo's containerd namespace.
 delete_containers() {
     "${ctr[@]}" version > /dev/null 2>&1 || return 0
     local id digest
@@ -47,7 +47,7 @@ delete_containers() {
     for id in $("${ctr[@]}" containers ls -q); do "${ctr[@]}" containers delete "$id"; done
     for id in $("${ctr[@]}" leases ls -q); do "${ctr[@]}" leases delete --sync "$id"; done > /dev/null
     for id in $("${ctr[@]}" images ls -q); do "${ctr[@]}" images delete --sync "$id"; done > /dev/null
-    # A snapshot can be deleted only after its children: from the leaves to the root.
+    # A snapshot can be deleted only after its children, so repeat until a pass deletes nothing.
     while "${ctr[@]}" snapshots ls | awk 'NR > 1 {print $1}' | grep -q .; do
         local progress=0
         for id in $("${ctr[@]}" snapshots ls | awk 'NR > 1 {print $1}'); do
@@ -59,7 +59,7 @@ delete_containers() {
     ctr --address "$socket" namespaces remove "$namespace" > /dev/null 2>&1
 }
 
-# Kills what containerd did not remove: shims, and processes in the demo's cgroups.
+# Kills any remaining shims, and any processes in the demo's cgroups.
 kill_containers() {
     {
         pgrep -f -- "^[^ ]*containerd-shim[^ ]* .*-namespace $namespace .*-address $socket"
@@ -87,7 +87,7 @@ delete_network() {
     done
     ip link delete "vx-$bridge" 2> /dev/null
     [ ! -e "$demo/host/bridge" ] || ! ip link show "$bridge" > /dev/null 2>&1 || ip link delete "$bridge"
-    # iptables keeps the tables that it made, also empty ones.
+    # iptables never deletes a table, even an empty one. Delete the empty tables that did not exist before the demo.
     for table in nat filter mangle; do
         if [ "$(recall "$table")" = absent ] && ! iptables-save -t "$table" 2> /dev/null | grep -q '^-A'; then
             nft delete table ip "$table" 2> /dev/null
@@ -113,7 +113,7 @@ kill_containers
 delete_network
 stop containerd
 stop registry
-# Empty directories that the demo's containerd and the shims create at fixed paths.
+# Remove the directories that the demo's containerd and its shims create at fixed paths.
 if [ -e "$demo/containerd.toml" ] && ! containerd_answers "$system_socket"; then
     rm -rf "/run/containerd/runc/$namespace"
     pgrep -f '^[^ ]*containerd-shim' > /dev/null || rm -rf /run/containerd/s

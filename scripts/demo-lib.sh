@@ -1,11 +1,11 @@
-# Names and helpers of demo.sh and demo-clean.sh. Sourced, not run.
+# Variables and functions shared by demo.sh and demo-clean.sh. Source this file instead of running it.
 #
 # The demo keeps all its files in two directories:
-#   /var/lib/stellar-demo   data of containerd and the daemon, the registry, logs, process ids, former settings of the host
+#   /var/lib/stellar-demo   containerd, daemon and registry data, logs, PIDs, and the host's original settings
 #   /run/stellar-demo       sockets and network namespaces
 #
-# For the test of the demo: STELLAR_DEMO_NAME replaces `stellar-demo` in these two and in containerd. STELLAR_DEMO_BIN is a
-# directory with the binaries, to use instead of building them.
+# test-demo.sh sets two variables. STELLAR_DEMO_NAME replaces `stellar-demo` in these paths and in containerd.
+# STELLAR_DEMO_BIN is a directory with prebuilt binaries.
 
 namespace=${STELLAR_DEMO_NAME:-stellar-demo}
 prebuilt=${STELLAR_DEMO_BIN:-}
@@ -23,32 +23,32 @@ fail() { echo "demo: $*" >&2; exit 1; }
 
 step() { printf '\n== %s\n' "$*"; }
 
-# remember NAME VALUE / recall NAME: a setting of the host before the demo, for demo-clean.
+# remember NAME VALUE / recall NAME: saves and reads an original host setting, so that demo-clean can restore it.
 remember() { [ -e "$demo/host/$1" ] || printf '%s\n' "$2" > "$demo/host/$1"; }
 recall() { cat "$demo/host/$1" 2> /dev/null; }
 
-# start_time ID: identifies a process together with its id, which another process can have after a reboot. A zombie has no
-# start time.
+# start_time PID: prints the process's start time, or nothing for a zombie. PIDs are reused, for example after a reboot, so
+# it takes both the PID and the start time to identify a process.
 start_time() { sed 's/.*) //' "/proc/$1/stat" 2> /dev/null | awk '$1 != "Z" {print $20}'; }
 
-# running NAME: prints the id of the process that `launch` started, if it still runs.
+# running NAME: prints the PID of the process that `launch` started, or fails if it has exited.
 running() {
     local id start
     read -r id start 2> /dev/null < "$demo/pids/$1" || return 1
     [ -n "$start" ] || return 1
-    # The daemon executes itself when it starts. For a moment it looks like a zombie then.
+    # The daemon re-executes itself at startup, and briefly looks like a zombie, so check twice.
     [ "$(start_time "$id")" = "$start" ] || { sleep 0.2; [ "$(start_time "$id")" = "$start" ]; } || return 1
     echo "$id"
 }
 
-# One demo or demo-clean at a time: two would stop each other's daemon. demo-clean removes the file.
+# Only one demo or demo-clean may run at a time, or they would stop each other's daemon. demo-clean removes the lock file.
 lock_file=$run.lock
 lock() {
     exec 8> "$lock_file"
     flock -n 8 || fail "another make demo or make demo-clean is running; wait for it to finish"
 }
 
-# launch NAME COMMAND...: runs the command in the background, with its output in log/NAME. Ctrl-C does not end it.
+# launch NAME COMMAND...: runs the command in the background, with its output in log/NAME. Ctrl-C does not stop it.
 launch() {
     local name=$1 id
     shift
@@ -57,7 +57,7 @@ launch() {
     echo "$id $(start_time "$id")" > "$demo/pids/$name"
 }
 
-# stop NAME: SIGTERM, ten seconds, SIGKILL.
+# stop NAME: sends SIGTERM, and then SIGKILL if the process is still running after ten seconds.
 stop() {
     local id
     if id=$(running "$1"); then
@@ -71,8 +71,8 @@ stop() {
     rm -f "$demo/pids/$1"
 }
 
-# await NAME COMMAND...: runs the command until it succeeds, which shows that the process NAME of `launch` is up. The limit
-# of a minute is for a busy machine.
+# await NAME COMMAND...: waits for the process that `launch` started as NAME, by retrying the command until it succeeds.
+# The timeout is a full minute, to allow for a busy machine.
 await() {
     local name=$1 deadline=$((SECONDS + 60))
     shift

@@ -9,7 +9,7 @@ help_if_requested "$@"
 cd "$(dirname "$0")/.."
 . scripts/demo-lib.sh
 
-show() { # show COMMAND...: prints the command as a person would type it, then its output
+show() { # show COMMAND...: prints the command as a user would type it, then runs it
     local line="$*"
     printf '\n$> %s\n' "${line/#"$bin"\//}"
     "$@"
@@ -21,7 +21,7 @@ check_machine() {
     command -v apt-get > /dev/null || fail "needs Debian 12: this machine has no apt-get"
 }
 
-# listeners PORT: `name (process id)` of each.
+# listeners PORT: prints `NAME (process PID)` for each process that listens on the port.
 listeners() { ss -Hltnp "sport = :$1" | sed -n 's/.*users:(("\([^"]*\)",pid=\([0-9]*\).*/\1 (process \2)/p' | sort -u; }
 
 # Fails if the port or the bridge belongs to something other than the demo.
@@ -83,7 +83,7 @@ TOML
     echo "started a containerd for the demo ($socket)"
 }
 
-# The demo always starts a registry: an image that it pushed to another registry would stay there.
+# The demo always uses its own registry, because demo-clean could not remove its images from another one.
 start_registry() {
     registry_port=$(recall registry_port || true)
     if [ -n "$registry_port" ] && running registry > /dev/null && registry_answers "$registry_port"; then
@@ -107,10 +107,10 @@ YAML
     echo "started a registry for the demo (127.0.0.1:$registry_port)"
 }
 
-# Makes the registry on loopback a mirror of docker.io, so that the example image needs no internet. The directory has the
-# form of containerd's certs.d; only the daemon uses it.
+# Configures the local registry as a mirror of docker.io, so that the examples work offline. The directory uses containerd's
+# certs.d format, but only the daemon reads it.
 provide_image() {
-    # It has busybox, too.
+    # The image contains both Redis and busybox, so push it under both names.
     scripts/make-image.sh "127.0.0.1:$registry_port/library/redis:alpine"
     scripts/make-image.sh "127.0.0.1:$registry_port/library/busybox:latest"
     mkdir -p "$demo/certs.d/docker.io"
@@ -155,7 +155,7 @@ talk_to_redis() {
     address=$(dig +short +time=2 +tries=5 "@$gateway" example.redis.stellar | head -n 1)
     [ -n "$address" ] || fail "the nameserver at $gateway does not know example.redis.stellar"
     show redis-cli -h "$address" set greeting "hello from $(hostname)"
-    # Inside the container, resolv.conf has the nameserver.
+    # The name also resolves inside the container, whose resolv.conf points to the nameserver.
     show ctr --address "$socket" --namespace "$namespace" tasks exec --exec-id "demo-$$" example.redis.0 \
         redis-cli -h example.redis.stellar get greeting
 }
@@ -171,7 +171,7 @@ visit_page() {
     done
 }
 
-# At a failure or Ctrl-C: prints the next steps, if the demo has created anything.
+# After a failure or Ctrl-C, prints the next steps if the demo has created anything.
 stopped() {
     local status=$?
     [ $status != 0 ] && [ -d "$demo" ] || return 0

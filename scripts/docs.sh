@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# docs.sh: builds the documentation of StellarCore and StellarAPI into .build/docs. A warning is an error, e.g. a link to no symbol.
+# docs.sh: builds the documentation of StellarCore and StellarAPI into .build/docs. Warnings, such as broken links, are errors.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -9,14 +9,14 @@ out=.build/docs
 rm -rf "$out"
 mkdir -p "$out/symbols"
 
-# StellarCore imports no other module, so the compiler alone is enough: no packages to fetch.
+# StellarCore has no dependencies, so it can be compiled directly, without fetching any packages.
 mapfile -t sources < <(find Sources/StellarCore -name '*.swift' | sort)
 swiftc -emit-module -o "$out/StellarCore.swiftmodule" -module-name StellarCore -package-name stellar \
     -parse-as-library -swift-version 6 -enable-upcoming-feature ExistentialAny \
     -enable-upcoming-feature InternalImportsByDefault -enable-upcoming-feature MemberImportVisibility \
     -emit-symbol-graph -emit-symbol-graph-dir "$out/symbols" "${sources[@]}"
 
-# docc is beside the compiler of the toolchain.
+# Look for docc in the toolchain's bin directory first.
 docc=$(dirname "$(swiftc -print-target-info | sed -n 's/.*"runtimeResourcePath": "\(.*\)".*/\1/p')")/../bin/docc
 [ -x "$docc" ] || docc=docc
 "$docc" convert Sources/StellarCore/StellarCore.docc --warnings-as-errors \
@@ -24,7 +24,7 @@ docc=$(dirname "$(swiftc -print-target-info | sed -n 's/.*"runtimeResourcePath":
     --additional-symbol-graph-dir "$out/symbols" --output-path "$out/StellarCore.doccarchive"
 echo "documentation: $out/StellarCore.doccarchive"
 
-# StellarAPI has dependencies, so it takes the modules of the debug build.
+# StellarAPI has dependencies, so use the modules from the debug build.
 [ -e .build/debug/Modules/StellarAPI.swiftmodule ] || quietly swift build "${lean_build[@]}" --target StellarAPI
 maps=()
 for map in $(find Sources .build/checkouts -name module.modulemap -path '*Sources/*') .build/debug/*.build/module.modulemap; do

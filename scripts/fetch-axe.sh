@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# fetch-axe.sh: saves axe-core, with which the tests check the dashboard's accessibility, as .build/axe.js.
+# fetch-axe.sh: downloads axe-core to .build/axe.js. The tests use it to check the dashboard's accessibility.
 #
-# Debian has no package of it, so it comes from a Python package that bundles it. Nothing is installed.
+# Debian does not package axe-core, so it is extracted from a Python package that bundles it. Nothing is installed.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"

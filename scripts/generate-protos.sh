@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# generate-protos.sh: generates the committed Swift code of every .proto file. Needs protoc (Debian: protobuf-compiler, libprotobuf-dev),
-# python3-protobuf and protoc-gen-swift (swift build --product protoc-gen-swift in a checkout of swift-protobuf, the version of Package.swift).
+# generate-protos.sh: regenerates the committed Swift code from the .proto files.
+#
+# Needs protoc (Debian: protobuf-compiler, libprotobuf-dev), python3-protobuf and protoc-gen-swift. To get protoc-gen-swift, check
+# out swift-protobuf at the version in Package.swift, and run: swift build --product protoc-gen-swift
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -10,7 +12,7 @@ for tool in protoc protoc-gen-swift; do
     command -v "$tool" > /dev/null || { echo "$0: $tool is not installed" >&2; exit 1; }
 done
 
-# generate ROOT OUT FILE...: one Swift file per FILE (a path below ROOT).
+# generate ROOT OUT FILE...: writes one Swift file to OUT for each FILE, which is a path relative to ROOT.
 generate() {
     local root=$1 out=$2
     shift 2
@@ -29,7 +31,7 @@ if [ -d Protos/containerd ]; then
     visibility=Package generate Protos Sources/StellarRuntime/Generated $(files Protos containerd)
 fi
 
-# For the reflection service: the descriptors of all services, with their imports, in base64.
+# The reflection service needs the descriptors of all services and their imports. Embed them as base64.
 set=$(mktemp)
 trap 'rm -f "$set"' EXIT
 protoc -I Protos --include_imports --descriptor_set_out="$set" $(files Protos stellar) $(files Protos grpc)

@@ -15,7 +15,7 @@ fail() { echo "lab: $*" >&2; exit 1; }
 [ "$(uname -s)" = Linux ] || fail "this needs Linux"
 [ "$(id -u)" = 0 ] || fail "network namespaces and containers need root; run: sudo make lab"
 
-# One at a time: two would remove each other's hosts.
+# Only one instance may run at a time, or they would remove each other's hosts.
 exec 8> /run/stellar-lab.lock
 flock -n 8 || fail "another make lab or make lab-clean is running; wait for it to finish"
 

@@ -16,13 +16,13 @@ each() { awk -v what="$1" 'NF {print what ": " $0}'; }
 {
     "${ctr[@]}" containers ls -q | each container
     "${ctr[@]}" tasks ls -q | each task
-    # A committed snapshot is an image layer; an active one belongs to a container or to a pull that broke off.
+    # A committed snapshot is an image layer. An active one belongs to a container or to an interrupted pull.
     "${ctr[@]}" snapshots ls | awk 'NR > 1 && $NF != "Committed" {print $1}' | each snapshot
     "${ctr[@]}" leases ls -q | each lease
     "${ctr[@]}" content active 2> /dev/null | awk 'NR > 1 {print $1}' | each ingest
     pgrep -af -- "containerd-shim.* -namespace $namespace .*-address $socket" | awk '{print $1}' | each shim
     pgrep -af -- " $state/proxy/" | awk '{print $2}' | each proxy
-    # Caddy has the directory open instead of naming it in its arguments.
+    # Caddy's arguments do not include the directory, so find it by its open file descriptor.
     find /proc/[0-9]*/fd/4 -maxdepth 0 -lname "$state/proxy" -printf 'caddy\n' 2> /dev/null | each proxy
 
     find "$state" -mindepth 1 \( -type f -o -type s \) 2> /dev/null | grep -vE '/(stellar\.sock|gateway\.(sock|pem)|lock|leases|closed-interfaces|nameserver/[^/]*)$' | each file

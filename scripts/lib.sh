@@ -1,12 +1,12 @@
-# Helpers of the scripts. Sourced, not run.
+# Functions shared by the scripts. Source this file instead of running it.
 
-# A warning of the compiler is an error here (Package.swift).
+# Treat compiler warnings as errors (see Package.swift).
 export STELLAR_STRICT=1
 # Debug build flags for all scripts. Backtraces have symbol names even without debug information.
 lean_build=(-debug-info-format none)
 
-# help_if_requested "$@": on -h or --help, wherever it is, prints the comment at the top of the calling script and exits with
-# 0. A script calls it before it does anything, and before it changes its directory.
+# help_if_requested "$@": if any argument before `--` is -h or --help, prints the calling script's header comment and exits
+# with status 0. Call it first, before the script changes directory.
 help_if_requested() {
     local word
     for word in "$@"; do

@@ -42,7 +42,7 @@ root=$work/root
 mkdir -p "$root"/{bin,etc,lib,usr,tmp,data,root,var/run}
 chmod 1777 "$root/tmp"
 
-# The program, and every library it names, at the path where the loader looks for it. libnss_* are opened at run time.
+# Copy the binary and its shared libraries to the paths that the loader expects. ldd omits libnss_*, which load at run time.
 redis=$(readlink -f "$(command -v redis-server)")
 install -D -m 755 "$redis" "$root/usr/bin/redis-server"
 cli=$(command -v redis-cli || true)
@@ -54,8 +54,8 @@ for library in $libraries "$(dirname "$libc")"/libnss_{files,dns}.so.2 "$(dirnam
     [ ! -e "$library" ] || install -D -m 755 "$(readlink -f "$library")" "$root$library"
 done
 
-# Debian's redis serves other hosts only with --protected-mode no; the official image always serves them. An app that sets
-# the command to a bare "redis-server", as the README's example does, expects the behaviour of the official image.
+# Debian's Redis accepts remote clients only with --protected-mode no, while the official image always does. This wrapper adds
+# the flag, so that an app whose command is just "redis-server" behaves as it would with the official image.
 mkdir -p "$root/usr/local/bin"
 cat > "$root/usr/local/bin/redis-server" <<'SH'
 #!/bin/sh

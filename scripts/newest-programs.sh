@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# newest-programs.sh DIRECTORY: unpacks Caddy, containerd, the CNI plugins and Compose of Debian's testing suite into DIRECTORY.
+# newest-programs.sh DIRECTORY: unpacks Caddy, containerd, the CNI plugins and Compose from Debian testing into DIRECTORY.
 #
 # Nothing is installed, and the machine's apt configuration stays as it is. The packages come from the Debian mirror that apt
 # already uses, and are cached in .build/newest. To run tests with them:
@@ -42,7 +42,7 @@ END
 apt=(apt-get -c "$cache/apt.conf")
 
 quietly "${apt[@]}" update --error-on=any || fail "cannot read Debian's testing suite from $mirror; check the network"
-# An empty directory, because apt lists only the files that it does not find.
+# Run in an empty directory, because --print-uris omits files that are already downloaded.
 files=$(cd "$cache/empty" && "${apt[@]}" download --print-uris "${packages[@]}" | cut -d ' ' -f 2) ||
     fail "Debian's testing suite does not have all of: ${packages[*]}"
 cd "$cache/packages"
@@ -51,7 +51,7 @@ for file in *.deb; do
     if grep -qxF "$file" <<< "$files"; then dpkg-deb --extract "$file" "$target"; else rm "$file"; fi
 done
 
-# check PACKAGE OLDEST COMMAND...: the package has at least the version that the docs name, and its program runs on this machine.
+# check PACKAGE OLDEST COMMAND...: checks that the package is at least version OLDEST (as documented), and that COMMAND runs.
 check() {
     local version
     version=$(dpkg-deb --field "$1"_*.deb Version)

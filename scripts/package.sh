@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# package.sh [BINARIES [OUTPUT]]: packs the binaries of a directory (bin) into a .deb and a tarball, and writes both with
-# their checksums to another directory (dist). `make package` runs it after a release build.
+# package.sh [BINARIES [OUTPUT]]: builds a .deb and a tarball from the binaries in BINARIES (default: bin), and writes them
+# and their checksums to OUTPUT (default: dist). `make package` runs this script after a release build.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -17,7 +17,7 @@ maintainer=${STELLAR_MAINTAINER:-Stellar maintainers <maintainers@stellar.exampl
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# The newest glibc that a binary asks for. Ubuntu 22.04 has 2.35.
+# Find the highest glibc version that the binaries require. Ubuntu 22.04 has 2.35.
 glibc=$(readelf --version-info "$bin/stellar" "$bin/sctl" | sed -n 's/GLIBC_ABI_DT_RELR/GLIBC_2.36/; s/.*Name: GLIBC_\([0-9.]*\).*/\1/p' | sort -V | tail -n 1)
 dpkg --compare-versions "$glibc" le 2.35 || { echo "package: the binaries need glibc $glibc, but Ubuntu 22.04 has 2.35" >&2; exit 1; }
 
@@ -54,7 +54,7 @@ gzip -9n < CHANGELOG.md | put "$share/doc/stellar/NEWS.gz"
 printf 'stellar (%s) stable; urgency=medium\n\n  * See NEWS.gz.\n\n -- %s  %s\n' "$version" "$maintainer" "$(date -R)" |
     gzip -9n | put "$share/doc/stellar/changelog.gz"
 
-# The tarball is for systems without dpkg, and also has the simulator, which is as large as the daemon.
+# The tarball is for systems without dpkg. It also includes the simulator, which is as large as the daemon.
 name=stellar-$version-linux-$architecture
 mkdir "$work/$name"
 cp -r "$root/usr/bin" "$share" Packaging/stellar.service Packaging/stellar.json "$work/$name"

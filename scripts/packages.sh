@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# packages.sh SET...: installs the missing Debian packages of the sets (build, unit, run, demo, package, test, vm, bench).
+# packages.sh SET...: installs the missing Debian packages in each SET (build, unit, run, demo, package, test, vm, bench).
 #
-# Does nothing, and does not run apt, if all of them are installed. Services of the packages (redis, a registry, Serf) do not
-# start, neither now nor at the next boot: the demo and the tests start their own.
+# Does not run apt if everything is already installed. The packages' services (such as Redis, the registry and Serf) are not
+# started or enabled, because the demo and the tests start their own instances.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -30,7 +30,7 @@ fail() { echo "packages: $*" >&2; exit 1; }
 wanted=""
 for set in "$@"; do
     case $set in
-        # apt does not have Swift: report that first, not after everything else is installed.
+        # Swift cannot be installed with apt, so check for it before installing anything else.
         build) scripts/swift-version.sh --there; wanted+=" $build" ;;
         unit) wanted+=" $unit" ;;
         run) wanted+=" $run" ;;
@@ -65,7 +65,7 @@ fi
 echo "packages: installing$missing"
 log=$(mktemp)
 export DEBIAN_FRONTEND=noninteractive
-# A run that was interrupted (Ctrl-C) leaves packages unpacked; on a new machine another apt may be running.
+# An interrupted run can leave packages unconfigured. On a new machine, another apt process may hold the lock.
 install() {
     dpkg --configure -a &&
         apt-get update -o Acquire::Retries=2 -o Acquire::http::Timeout=20 &&

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# release.sh [PRODUCT...]: builds stripped release binaries in bin/, with Swift's libraries linked in (`make`). The products are
-# stellar, sctl and stellar-simulator; the default is all three.
+# release.sh [PRODUCT...]: builds stripped release binaries in bin/, with the Swift libraries linked statically (`make`). The
+# products are stellar, sctl and stellar-simulator; the default is all three.
 #
-# The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, libyaml, zlib) stay dynamic: the distribution patches them.
+# The C libraries (OpenSSL, nghttp2, libcurl, SQLite, libseccomp, libyaml, zlib) are linked dynamically, so that they get the
+# distribution's security updates.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -10,15 +11,15 @@ cd "$(dirname "$0")/.."
 scripts/packages.sh build
 scripts/swift-version.sh
 export STELLAR_COMMIT=${STELLAR_COMMIT:-$(scripts/commit.sh)}
-# libstdc++ (Swift's runtime is written in C++) is linked in, too: loading and relocating it would take a sixth of the time
-# that sctl needs to start. The linker first searches a directory that contains only this library.
+# Link libstdc++, which the Swift runtime needs, statically too. Loading it dynamically would take a sixth of sctl's startup
+# time. To force this, the linker first searches a directory that contains only the static library.
 static=$PWD/.build-release-static
 mkdir -p "$static"
 libstdcxx=$(printf '%s\n' /usr/lib/gcc/*/*/libstdc++.a | sort -V | tail -n 1)
 [ -e "$libstdcxx" ] || { echo "release: found no /usr/lib/gcc/*/*/libstdc++.a; install it with: scripts/packages.sh build" >&2; exit 1; }
 ln -sf "$libstdcxx" "$static/libstdc++.a"
-# Smaller, and faster to start: no exported symbols, and equal functions merged. Packed relocations (RELR) would need glibc 2.36,
-# which Ubuntu 22.04 does not have.
+# Export no symbols and merge identical functions, which makes the binaries smaller and faster to start. Packed relocations
+# (RELR) would need glibc 2.36, which Ubuntu 22.04 does not have.
 link=(
     -Xswiftc -use-ld=lld -Xlinker --icf=safe
     -Xlinker "--version-script=$PWD/scripts/exported-symbols.map"
@@ -39,7 +40,7 @@ for product in "$@"; do
     if [ "$product" = stellar ]; then
         build stellar-log
         scripts/bundle.sh .build-release/stellar .build-release/stellar-log bin/stellar
-        # The daemon does not need this link, but the original's installation steps copy it.
+        # The daemon does not need this link, but the original Stellar's installation instructions copy it.
         ln -sf stellar bin/stellar-cni-ipam
         rm -f bin/stellar-log
     else

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# screenshot.sh [BINARIES]: takes Docs/dashboard.png, with the binaries of a directory (.build/debug, after `make test`).
+# screenshot.sh [BINARIES]: regenerates Docs/dashboard.png with the binaries in BINARIES (.build/debug, from `make test`).
 #
 # It starts a lab of three hosts, deploys an app twice, and sends it requests for five minutes to fill the graphs. It needs root
 # and the packages of `make test`. Install fonts-inter for the dashboard's preferred font.
@@ -40,7 +40,7 @@ traffic() {
     done
 }
 
-# driver PATH JSON: a WebDriver command.
+# driver PATH [JSON]: sends a WebDriver command.
 driver() { "${inside[@]}" curl -fsS --noproxy '*' "http://127.0.0.1:9515/session$1" ${2:+-d "$2"}; }
 
 lab up --nodes 3 > "$work/lab.log" 2>&1 || { cat "$work/lab.log" >&2; exit 1; }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # swift-version.sh: fails if Swift is not installed, does not start or is too old. Prints nothing otherwise.
-# swift-version.sh --there: checks only that it is installed; packages.sh does so before it installs what Swift needs.
+# swift-version.sh --there: checks only that Swift is installed. packages.sh uses this before installing packages.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -9,7 +9,7 @@ fail() { echo "$*" >&2; exit 1; }
 
 if ! command -v swift > /dev/null; then
     hint=""
-    # sudo replaces PATH by its own.
+    # sudo resets PATH.
     if [ -n "${SUDO_USER:-}" ]; then hint=' (if it is in your own PATH: sudo env "PATH=$PATH" make …)'; fi
     fail "swift is not installed; install Swift $need or later: https://www.swift.org/install/linux$hint"
 fi

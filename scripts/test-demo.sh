@@ -10,14 +10,14 @@ cd "$(dirname "$0")/.."
 
 if [ "${1:-}" != --inside ]; then
     export STELLAR_DEMO_NAME=stellar-demo-test-$$ STELLAR_DEMO_BIN=${1:-.build/debug}
-    # An interrupted run leaves this directory; its processes and mounts end with the namespaces.
+    # An interrupted run leaves this directory behind. Its processes and mounts go away with the namespaces.
     trap 'rm -rf "/var/lib/$STELLAR_DEMO_NAME"' EXIT
     unshare --net --mount --propagation private --pid --fork --kill-child --mount-proc "$0" --inside
     exit
 fi
 
 name=$STELLAR_DEMO_NAME
-# Hides the sockets of the machine, with its containerd's.
+# Hide the host's sockets, including containerd's.
 mount -t tmpfs tmpfs /run
 mkdir /run/mount # mount(8) keeps a file there
 ip link set lo up
@@ -25,11 +25,11 @@ work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failures=0
 
-# Everything that a demo could leave behind, one thing a line.
+# Lists every resource that the demo could leave behind, one per line.
 state() (
     set +e
     for process in /proc/[0-9]*; do
-        # Skips this script, the commands of this pipeline, and processes that end at this moment.
+        # Skip this script, the commands of this pipeline, and processes that are exiting.
         process=$(tr '\0' ' ' < "$process/cmdline" 2> /dev/null) || continue
         case $process in "" | *test-demo.sh* | tr\ * | "sort ") ;; *) echo "process $process" ;; esac
     done
@@ -44,7 +44,7 @@ state() (
     sysctl -a 2> /dev/null | grep -E '^net\.(ipv4|bridge)\.' | grep -vE '\.(neigh|tcp_(fastopen_key|.*mem))' | sed 's/^/sysctl /'
 )
 
-# demo NAME: runs the demo, with its output in $work/NAME; at a failure, prints it.
+# demo NAME: runs the demo, and saves its output in $work/NAME. Prints the output and the logs if it fails.
 demo() {
     local status=0
     scripts/demo.sh > "$work/$1" 2>&1 < /dev/null || status=$?
@@ -56,7 +56,7 @@ daemon() { cut -d' ' -f1 "/var/lib/$name/pids/stellar"; }
 task() { ctr --address "/run/$name/containerd/containerd.sock" --namespace "$name" tasks ls | awk '$1 == "example.redis.0" {print $2, $3}'; }
 clean() { scripts/demo-clean.sh > "$work/clean" 2>&1 || { cat "$work/clean"; return 1; }; }
 same() { diff "$1" "$2"; }
-# The kernel needs a moment to end killed processes and to remove the links of a network namespace.
+# Retries, because killed processes and the links of a deleted network namespace take a moment to disappear.
 leaves_nothing() {
     local end=$((SECONDS + 60))
     while state | sort > "$work/after"; ! same "$work/before" "$work/after" > /dev/null; do

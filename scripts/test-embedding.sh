@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# test-embedding.sh: builds Examples/Embedding, a package of its own, and checks the output of its programs. Also checks
-# that each block of Swift in the documentation is one of its snippets.
+# test-embedding.sh: builds the Examples/Embedding package, and checks the output of its programs. Also checks that each
+# Swift code block in the README and in StellarCore's documentation matches a snippet from that package.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/.."
 failed=0
 
-# The snippets of the programs: the lines between "// snippet: NAME" and "// snippet: end", without the indentation of
-# the first line, each snippet ended by a line with a form feed.
+# Extract the snippets, which are the lines between "// snippet: NAME" and "// snippet: end". Remove the opening marker's
+# indentation from each line, and end each snippet with a line that contains a form feed.
 snippets=$(awk '
     /^ *\/\/ snippet: end$/ {inside = 0; print "\f"; next}
     /^ *\/\/ snippet: / {inside = 1; match($0, /^ */); width = RLENGTH; next}
@@ -30,12 +30,12 @@ for document in Sources/StellarCore/StellarCore.docc/*.md README.md; do
     done <<< "$blocks"
 done
 
-# A separate build directory: two packages cannot share one.
+# Use a separate build directory, because two packages cannot share one.
 build=.build-embedding
 swift build "${lean_build[@]}" --package-path Examples/Embedding --scratch-path $build
 
-# expect NAME STATUS EXPECTED PROGRAM ARGUMENT...: runs a program of the example and compares status and output, with
-# standard error.
+# expect NAME STATUS EXPECTED PROGRAM ARGUMENT...: runs an example program, and checks its exit status and its combined
+# stdout and stderr.
 expect() {
     local name=$1 status=$2 expected=$3 output got=0
     local program=../../$build/debug/$4

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# test-package.sh [BINARIES]: packs the binaries of a directory (.build/debug), checks the package with lintian, and installs and
-# removes it in a copy-on-write view of this machine.
+# test-package.sh [BINARIES]: packages the binaries in BINARIES (default: .build/debug), checks the package with lintian, and
+# installs and removes it in a copy-on-write view of this machine.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -14,7 +14,7 @@ mount -t tmpfs tmpfs "$work"
 mkdir "$work"/{bin,changes,scratch,root}
 failures=0
 
-# A debug build finds Swift's libraries through a search path, which a release does not have.
+# Unlike a release build, a debug build has a library search path for the Swift libraries, which lintian would report.
 lintian=(lintian --fail-on error,warning)
 if [ -e "$bin/stellar-log" ]; then
     for program in stellar sctl stellar-log; do strip -o "$work/bin/$program" "$bin/$program"; done

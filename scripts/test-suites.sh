@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# test-suites.sh QUEUE [ARGUMENT...]: runs the suites of integration tests that no other worker has taken, one at a time.
+# test-suites.sh QUEUE [ARGUMENT...]: runs the integration test suites that no other worker has claimed, one at a time.
 #
-# test.sh starts several workers with the same QUEUE, an empty directory. A worker takes a suite by creating a subdirectory
-# with its name. The arguments are passed to each run of tests.
+# test.sh starts several workers with the same QUEUE, an empty directory. A worker claims a suite by creating a subdirectory
+# with the suite's name. The arguments are passed to each test run.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -21,7 +21,7 @@ no_tests=69
 failed=0
 for suite in $(grep -E "$long" <<< "$suites") $suites; do
     mkdir "$queue/$suite" 2> /dev/null || continue
-    # A test host looks for leftovers in its whole network namespace, so each suite gets its own.
+    # The leak checks cover the whole network namespace, so each suite runs in its own.
     unshare --net bash -c 'ip link set lo up && exec "$@"' - "${tests[@]}" --filter "^IntegrationTests\.$suite\b" "$@" ||
         [[ $? = "$no_tests" && $# -gt 0 ]] || failed=1
 done

@@ -17,7 +17,7 @@ tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing -
 not_unit='^(Integration|Simulation|GossipPeer)Tests\.'
 # These start other programs, flood sockets or wait for real timeouts.
 slow='\.(Interop[A-Za-z]*|Hostile[A-Za-z]*|Completion|LogFile|StoppedProcess|StoreExchangeDriver|SubnetClaimsProperty)Tests/'
-# Four processes, because many tests wait for something. Each runs one test at a time, to keep the output readable.
+# Use four processes, because many tests spend their time waiting. Each runs one test at a time, to keep the output readable.
 daemon='^StellarDaemonTests\.'
 network='^Stellar(RPC|Net|Gossip)Tests\.'
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # test-vm.sh [BINARIES]: tests the installer, reboots and upgrades on two Debian 13 virtual machines (`make test-vm`), with the
-# release binaries of a directory (bin).
+# release binaries in BINARIES (default: bin).
 #
 # The steps build on each other, so it stops at the first failure. If there is an earlier release tag, it builds that release,
 # installs it, and upgrades from it. KEEP_VMS=1 leaves the machines running for scripts/vm.sh.
@@ -16,13 +16,13 @@ trap '[ -n "${KEEP_VMS:-}" ] || "$vm" down; rm -rf "$work"' EXIT
 sctl() { "$vm" run "$bin/sctl" "$@" < /dev/null; }
 on() { "$vm" run ssh -n -o ConnectTimeout=10 -o ServerAliveInterval=5 "root@vm$1" "${@:2}"; }
 
-# has TEXT COMMAND...: the command succeeds, and prints TEXT.
+# has TEXT COMMAND...: checks that the command succeeds and prints TEXT.
 has() {
     local output
     output=$("${@:2}" 2>&1) && [[ $output == *"$1"* ]] || { printf 'expected "%s" from %s:\n%s\n' "$1" "${*:2}" "$output"; return 1; }
 }
 
-# refused TEXT COMMAND...: the command fails, and prints TEXT.
+# refused TEXT COMMAND...: checks that the command fails and prints TEXT.
 refused() {
     local output
     ! output=$("${@:2}" 2>&1) && [[ $output == *"$1"* ]] || { printf 'expected "%s" from %s:\n%s\n' "$1" "${*:2}" "$output"; return 1; }
@@ -95,7 +95,7 @@ END
     export STELLAR_BUILDER=buildah BUILDAH_ISOLATION=chroot CONTAINERS_STORAGE_CONF=$work/storage.conf
 }
 
-# The version to install first: the previous release, or this build with another checksum.
+# Builds the version to upgrade from: the previous release, or else a copy of this build with a different checksum.
 build_old_version() {
     local tag
     if tag=$(git describe --tags --abbrev=0 --match 'v*' HEAD^ 2> /dev/null); then
@@ -104,7 +104,7 @@ build_old_version() {
         cp "$work/previous/bin/stellar" "$work/old"
     else
         cp "$bin/stellar" "$work/old"
-        # A padding byte of the ELF header.
+        # Change a padding byte in the ELF header.
         printf '\1' | dd of="$work/old" bs=1 seek=15 conv=notrunc status=none
     fi
 }
@@ -280,7 +280,7 @@ for step in refuses_users_without_root installs_after_a_dropped_connection chang
     survives_a_restart_of_networkd works_beside_docker deploys_while_versions_are_mixed upgrades_under_load \
     rolls_back_a_broken_binary removes_a_node_with_its_volume refuses_a_node_of_another_cluster; do
     start=$SECONDS
-    # In the background, because `set -e` has no effect inside a condition.
+    # Run the step in the background, because `set -e` has no effect inside a condition.
     $step > "$work/output" 2>&1 &
     if ! wait $!; then
         printf 'FAIL  vm: %s\n%s\n%s passed, 1 failed\n' "${step//_/ }" "$(cat "$work/output")" $passed

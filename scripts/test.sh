@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# test.sh [ARGUMENT...]: runs all checks and tests, using real containerd (`make test`). Passes its arguments to each run of
-# tests, for instance `--skip TLSTests`.
+# test.sh [ARGUMENT...]: runs all checks and tests, using real containerd (`make test`). The arguments, such as
+# `--skip TLSTests`, are passed to each test run.
 #
-# Needs root (network namespaces, containerd). STELLAR_REQUIRE lists the capabilities that must be there: a suite fails
-# without one of them instead of being skipped. Unless it is set, the list has all of them.
+# Needs root (network namespaces, containerd). STELLAR_REQUIRE lists the required capabilities (default: all). If one of them
+# is missing, the suites that need it fail instead of being skipped.
 #
 # The proxy and compatibility tests also run with the newest Caddy, containerd and CNI plugins, and the compose
 # loader is compared with Docker Compose. If those programs cannot be downloaded, that run is skipped, or fails with
 # STELLAR_REQUIRE_NEWEST=1.
 #
-# All stages run, also after a failure. The end lists all failures again; the last line counts them.
+# A failed stage does not stop the run, unless it is the build. The output ends with a list of all failures and the totals.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -23,18 +23,18 @@ export STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 
 logs=$(mktemp -d)
 queue=$(mktemp -d)
-# Outside the checkout, which the proxy's unprivileged user may be unable to read.
+# Keep this directory outside the checkout, which the proxy's unprivileged user may be unable to read.
 newest=$(realpath "$(mktemp -d)")
 trap 'rm -rf "$logs" "$queue" "$newest"' EXIT
 stages=0
 skipped=0
 failed=()
-# Limit of all stages together, in seconds. A CI job has an hour and a half: this limit ends a run that hangs before the CI
-# does, with a report of all results so far.
+# The time limit for the whole run, in seconds. It is shorter than the 90 minutes that CI allows, so that a run that hangs
+# still reports its results so far.
 all_limit=$((80 * 60))
 
-# begin MINUTES WHAT COMMAND...: starts a stage, with a limit that is longer than any machine needs, so that this script
-# reports a hang. `timeout` also ends the processes that the command started: they may hold the output open.
+# begin MINUTES WHAT COMMAND...: starts a stage in the background. The time limit is generous, and is meant only to catch
+# hangs. `timeout` also kills the command's child processes, which could otherwise keep the output open.
 begin() {
     limit=$(($1 * 60))
     what=$2
@@ -48,13 +48,13 @@ begin() {
     log=$logs/$stages
     # `tail` needs the file.
     : > "$log"
-    # In the background, so that the trap can end it. A shell ignores Ctrl-C for background commands; the tests that send
-    # it must not inherit that.
+    # Run in the background, so that the trap can stop the stage. The shell makes background commands ignore SIGINT and SIGQUIT,
+    # so restore the defaults for the tests that send those signals.
     env --default-signal=INT,QUIT timeout --kill-after=30 "$limit" "$@" < /dev/null > "$log" 2>&1 &
     id=$!
 }
 
-# finish ID LOG LIMIT WHAT: shows the output of a stage until it ends.
+# finish ID LOG LIMIT WHAT: streams a stage's output until the stage exits, and records any failure.
 finish() {
     local id=$1 log=$2 limit=$3 what=$4 status=0
     printf '\n== %s\n' "$what"
@@ -74,20 +74,20 @@ stage() {
 
 trap 'kill $(jobs -p) 2> /dev/null; wait; exit 130' INT TERM
 
-# The logs, one event a line. An event of Swift Testing can follow other text on its line: a test case whose argument has a
-# NUL is cut off there, with its line end. `LC_ALL=C`, because arguments can be invalid UTF-8.
+# Prints the logs with one event per line. A Swift Testing event can start in the middle of a line, because a NUL in a test
+# argument cuts off the previous line and its newline. `LC_ALL=C` is needed because arguments can be invalid UTF-8.
 events() { cat "$logs"/* | tr -d '\0' | LC_ALL=C sed -E 's/(◇|✔|✘|➜) (Test|Suite) /\n&/g'; }
-# Single tests: events of Swift Testing, and the `ok`/`FAIL` lines of the scripts.
+# Individual test results come from Swift Testing events, and from the `ok` and `FAIL` lines of the scripts.
 passed_tests() { events | grep -aE '^(✔ Test |ok  )' | grep -avcE '^✔ Test run with [0-9]+ tests?' || true; }
 failed_tests() { events | grep -aE '^(✘ Test .* failed after |FAIL )' | grep -avE '^✘ Test run with [0-9]+ tests?' || true; }
-# Tests that started and did not end: a crash or a limit cut them off, and they have no issue.
+# Lists the tests that started but never finished. A crash or timeout stopped them before they could record an issue.
 unfinished_tests() {
     LC_ALL=C comm -23 \
         <(events | LC_ALL=C sed -nE 's/^◇ Test (.*) started\.$/\1/p' | grep -avE '^(run$|case passing )' | LC_ALL=C sort -u) \
         <(events | LC_ALL=C sed -nE 's/^(✔|✘) Test (.*) (passed|failed) after .*/\2/p' |
             LC_ALL=C sed -E 's/ with [0-9]+ test cases?$//' | LC_ALL=C sort -u)
 }
-# All failures, with the lines that belong to them.
+# Prints all failures with their details.
 issues() {
     events | awk '/^(✘|FAIL|error:)/ {left = /Caught error/ ? 20 : 0; show = 1; print; next}
         /^(◇|✔|➜)/ {left = 0} left-- > 0 || show && /^(↳|  )/ {print; next} {show = 0}' |
@@ -109,7 +109,7 @@ summary() {
     [ ${#failed[@]} = 0 ]
 }
 
-# The download waits for the network, so it runs during the build.
+# The download is network-bound, so run it during the build.
 begin 10 "download of the newest Caddy, containerd and CNI plugins" scripts/newest-programs.sh "$newest" || true
 download=("$id" "$log" "$limit" "$what")
 # No later stage can run without the build.
@@ -130,16 +130,16 @@ fi
 # they do not delay the daemons and containers under test.
 in_own_network=(unshare --net bash -c 'ip link set lo up && exec "$@"' -)
 beside=(nice -n 19)
-# One test at a time: suites start containerd, Python or thousands of connections, and on two cores five hundred tests at
-# once would run into their time limits. No test may rely on it: they pass in parallel, too.
+# Run one test at a time. Suites start containerd, Python or thousands of connections, so five hundred concurrent tests would
+# time out on two cores. Tests must not rely on this, and must also pass in parallel.
 #
-# This runs the program that `swift test` would run: two `swift test` at the same time both write the description of the
-# package, and one that reads it half written finds no tests.
+# Run the test binary directly. Concurrent `swift test` commands all write the package description, and a command that reads
+# it half-written finds no tests.
 export NO_COLOR=1
 tests=(.build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel)
 with_newest='^IntegrationTests\.(Proxy[A-Za-z]*|CertificateOrder|NewestPrograms|Compatibility)Tests|^StellarDaemonTests\.ProxyConfigurationTests'
 with_newest+='|^StellarComposeTests\.ComposeOracleTests'
-# The run with the newest programs takes turns with the first worker.
+# The run with the newest programs shares a lock with the first worker, so that they do not run at the same time.
 in_turn=(flock --close "$newest")
 integration=()
 if $has_newest; then
@@ -147,7 +147,7 @@ if $has_newest; then
         "${in_turn[@]}" env STELLAR_NEWEST="$newest" PATH="$newest/usr/bin:$PATH" \
         "${in_own_network[@]}" "${tests[@]}" --filter "$with_newest" "$@" || true
     integration+=("$id" "$log" "$limit" "$what")
-    # Wait until it has the lock, or it would run alone at the end.
+    # Wait until this run holds the lock. Otherwise the first worker could take it, and this run would be left until the end.
     while kill -0 "$id" 2> /dev/null && flock --nonblock "$newest" true; do sleep 0.1; done
 else
     skipped=$("${tests[@]}" --list-tests | grep -cE "$with_newest") || true
@@ -157,7 +157,7 @@ for worker in 1 2 3 4 5; do
     integration+=("$id" "$log" "$limit" "$what")
     in_turn=()
 done
-# A set then has the same order in each run, so that a seed gives the same run (Docs/Internals/Testing.md).
+# Deterministic hashing fixes the iteration order of sets, so that a seed reproduces a run (Docs/Internals/Testing.md).
 begin 60 "simulations" "${beside[@]}" env SWIFT_DETERMINISTIC_HASHING=1 "${tests[@]}" --filter '^SimulationTests\.' "$@" || true
 simulations=("$id" "$log" "$limit" "$what")
 stage 20 "format" "${beside[@]}" scripts/format.sh --lint || true
@@ -167,11 +167,11 @@ stage 30 "types, as the release build checks them" "${beside[@]}" scripts/check-
 stage 20 "documentation" "${beside[@]}" scripts/docs.sh || true
 stage 10 "reference documentation" "${beside[@]}" scripts/generate-reference.py --check || true
 for ((i = 0; i < ${#integration[@]}; i += 4)); do finish "${integration[@]:i:4}" || true; done
-# Last, as some measure time: beside all others they would not get the processors in time. Those with other implementations of
-# gossip mostly wait for failures to be detected.
+# The remaining tests run last, because some are timing-sensitive and would be starved of CPU by the other stages. The gossip
+# interoperability tests mostly wait for failure detection.
 begin 30 "gossip with other implementations" "${tests[@]}" --filter '^GossipPeerTests\.' "$@" || true
 peer_tests=("$id" "$log" "$limit" "$what")
-# Two runs leave each of them enough of two processors: most tests wait for something, too.
+# Split the rest into two parallel runs. Most of these tests also wait, so two cores are enough.
 daemon='^(StellarDaemon|StellarRPC|StellarAPI|StellarCore|Sctl)Tests\.'
 begin 40 "tests of daemon, API and sctl" "${tests[@]}" --filter "$daemon" "$@" || true
 daemon_tests=("$id" "$log" "$limit" "$what")

@@ -51,7 +51,7 @@ grep -nE '\bRPCError\b' "${domain[@]}" |
 printf '%s\n' "${domain[@]}" | grep -vE '/(Replicas|Volumes|Images|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
     xargs grep -nE '^import StellarRPC$' | breach 'this part of the daemon must not import StellarRPC'
 
-# Rules that need a parser are a small Swift program; it is built when its sources changed.
+# A small Swift program checks the rules that need a parser. Rebuild it if its sources have changed.
 tool=.build/tidy
 if [ ! -x "$tool" ] || [ -n "$(find scripts/tidy -newer "$tool" -name '*.swift')" ]; then
     mkdir -p .build

@@ -3,8 +3,8 @@
 #
 #   up               builds the disk image if necessary, and boots vm1 (10.78.0.11) and vm2 (10.78.0.12) from fresh disks
 #   run COMMAND...   runs a command on a "laptop" (10.78.0.1) that reaches the machines, such as: ssh root@vm1
-#   cut N, boot N    cuts the power of a machine; turns it on again and waits for ssh
-#   down             removes the machines and their network. The disk image stays
+#   cut N, boot N    cuts the power to machine N, or turns it on again and waits for ssh
+#   down             removes the machines and their network, but keeps the disk image
 #
 # Both machines accept the laptop's SSH key for root, alice (sudo password: secret) and bob (no sudo). They have no internet:
 # apt installs from a directory in the image. VM_DIR holds the files (/var/tmp/stellar-vm), and VM_ACCEL overrides QEMU's

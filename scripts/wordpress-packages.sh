@@ -31,7 +31,7 @@ unpack() {
     shift
     quietly apt-get download "$@" || fail "cannot download the packages; check the network, and run apt-get update"
     mkdir -p "$root"
-    # In an empty directory, because apt lists only the files that it does not find.
+    # Run in an empty directory, because --print-uris omits files that are already downloaded.
     for file in $(cd "$root" && apt-get download --print-uris "$@" | cut -d ' ' -f 2); do
         dpkg-deb --extract "$file" "$root"
     done

@@ -1,15 +1,15 @@
-/// Functions of at most ``limit(of:)`` lines.
+/// Checks that no function is longer than ``limit(of:)`` lines.
 enum Functions {
-    /// As much as can be read at one time (TigerBeetle's rule, and ours).
+    /// About one screenful, as in TigerBeetle's style guide.
     private static let limit = 70
-    /// Where the daemon's parts are connected, each function is a list that one reads from top to bottom.
+    /// A lower limit for the daemon's startup code, whose functions should be short lists of wiring steps.
     private static let startLimit = 40
 
     static func limit(of path: String) -> Int {
         path.hasPrefix("Sources/StellarDaemon/Startup/") ? startLimit : limit
     }
 
-    /// `path:line: name has n lines`, for those that are longer.
+    /// Returns `path:line: name has n lines` for each function that exceeds the limit.
     ///
     /// The formatter guarantees that a declaration's closing brace has the indentation of its first line.
     static func breaches(_ file: SourceFile) -> [String] {

@@ -4,7 +4,7 @@ import FoundationEssentials
 struct SourceFile {
     var path: String
     var lines: [Substring]
-    /// The code of each line: comments and the contents of strings are blanks.
+    /// Each line with its comments and string contents blanked out.
     var code: [String]
 
     init?(path: String) {
@@ -20,7 +20,7 @@ struct SourceFile {
 
     /// `Sources/StellarDaemon/Apps/AppPlan.swift` → `StellarDaemon`
     var target: String { component(1) }
-    /// `Sources/StellarDaemon/Apps/AppPlan.swift` → `Apps`; empty for a file that is in no folder of its target.
+    /// `Sources/StellarDaemon/Apps/AppPlan.swift` → `Apps`. Empty for a file at the top level of its target.
     var folder: String { path.split(separator: "/").count > 3 ? component(2) : "" }
 
     private func component(_ index: Int) -> String {
@@ -28,7 +28,7 @@ struct SourceFile {
         return parts.count > index ? String(parts[index]) : ""
     }
 
-    /// The modules that the file imports, each with its line number from 1.
+    /// The modules that the file imports, with 1-based line numbers.
     var imports: [(line: Int, module: String)] {
         code.enumerated().compactMap { index, line in
             let words = line.split(separator: " ")
@@ -48,7 +48,7 @@ struct SourceFile {
         return lines.map { line in
             var out = ""
             var rest = line[...]
-            // A line comment and a plain string end with their line.
+            // A single-line string cannot continue on the next line.
             if state == .string { state = .code }
             while let character = rest.first {
                 switch state {
@@ -62,7 +62,7 @@ struct SourceFile {
                     state = .code
                     rest = rest.dropFirst()
                 case .string where character == "\\", .longString where character == "\\":
-                    // The code of an interpolation counts, what else is escaped does not.
+                    // Keep the code inside an interpolation, and skip any other escape sequence.
                     if rest.hasPrefix("\\(") {
                         let inner = interpolation(rest.dropFirst(2))
                         out += " \(inner) "

@@ -3,7 +3,8 @@
 @testable import StellarState
 @testable import StellarStore
 
-/// The records of an app, one `KEY VALUE` on each line, with the revision first. A line may also be a pending command.
+/// Fuzzes an app's records. Each line is `KEY VALUE`, and the first line is the revision. Each value is also parsed as
+/// a pending command.
 @Sendable func fuzzAppRecords(_ input: [UInt8]) {
     let lines = input.split(separator: UInt8(ascii: "\n")).map { $0.split(separator: UInt8(ascii: " "), maxSplits: 1) }
     let entries = lines.enumerated().flatMap { index, parts in

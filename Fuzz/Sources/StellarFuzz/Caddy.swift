@@ -1,6 +1,6 @@
 @testable import StellarDaemon
 
-/// The logs and messages of Caddy, which runs as a less trusted user and records what clients send.
+/// Fuzzes Caddy's logs and messages. They are untrusted: Caddy runs as a less privileged user, and logs client input.
 func fuzzCaddyOutput(_ input: [UInt8]) {
     _ = AccessLog.entry(from: input[...])
     var counts = RequestCounts()

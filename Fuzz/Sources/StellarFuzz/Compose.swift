@@ -1,7 +1,7 @@
 @testable import StellarCompose
 @testable import StellarCore
 
-/// The files of a project: the parts of the input between NUL bytes.
+/// An in-memory compose project, whose files are the NUL-separated parts of the input.
 private struct FuzzedFiles: ProjectFiles {
     struct Missing: Error {}
 

@@ -145,7 +145,7 @@ private func requireSound(_ machine: inout MembershipMachine) {
     for _ in 0..<8 { pass(&machine, &now, &numbers) }
 }
 
-/// LZW: decompresses the input, and compresses it.
+/// Fuzzes LZW decompression, and checks that compression round-trips.
 @Sendable func fuzzLZW(_ input: [UInt8]) {
     let limit = 1 << 16
     if let output = try? LempelZivWelch.decompress(input[...], limit: limit) {
@@ -163,7 +163,7 @@ private func requireSound(_ machine: inout MembershipMachine) {
     )
 }
 
-/// A keyring. Each byte of the input is a command with one of eight keys.
+/// Fuzzes a keyring. Each input byte selects one of eight keys, and whether to add, use or remove it.
 @Sendable func fuzzKeyring(_ input: [UInt8]) {
     let keys = (UInt8(0)..<8).compactMap { GossipKey([UInt8](repeating: $0, count: [16, 24, 32][Int($0) % 3])) }
     var ring = Keyring(keys[0])

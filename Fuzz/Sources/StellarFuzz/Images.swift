@@ -3,7 +3,8 @@ import FoundationEssentials
 @testable import StellarAPI
 @testable import StellarCLI
 
-/// The parts of the input between NUL bytes are the files of an image archive. The input is also a part of a pushed blob.
+/// Fuzzes an image archive whose files are the NUL-separated parts of the input. Also uses the input as a chunk of a
+/// pushed blob.
 @Sendable func fuzzArchive(_ input: [UInt8]) {
     let paths = ["manifest.json", "config.json", "layer.tar", "index.json", "blobs/sha256/a"]
     let parts = input.split(separator: 0, omittingEmptySubsequences: false).map { Data($0) }

@@ -1,6 +1,6 @@
 @testable import StellarCLI
 
-/// The input is a server's description of itself, followed by its configuration file.
+/// Fuzzes the output of `node.sh facts`: a description of the host, followed by its configuration file.
 @Sendable func fuzzHost(_ input: [UInt8]) {
     guard let host = try? HostDescription(parsing: String(decoding: input, as: UTF8.self), host: "h") else { return }
     _ = (host.obstacles, host.localAddress, host.listener(on: 80), host.configuration.address)

@@ -155,8 +155,8 @@ private func fuzzForwarding(
 }
 
 extension IPAMPluginRequest {
-    /// Parses the standard input of `stellar-cni-ipam` for each command: a request, or an error that is JSON. Returns the
-    /// number of requests.
+    /// Parses the input as the standard input of `stellar-cni-ipam` for each CNI command, and checks that plugin errors
+    /// are JSON objects. Returns the number of commands that accepted the input.
     fileprivate static func outcome(of input: [UInt8]) -> Int {
         let environment = ["CNI_CONTAINERID": "c", "CNI_IFNAME": "eth0", "CNI_PATH": "/x", "CNI_NETNS": "/n"]
         return ["ADD", "CHECK", "DEL"].reduce(0) { count, command in

@@ -113,7 +113,7 @@ private func perform(
     if metadata.unsendable == nil { require(again == metadata, "metadata survives the wire") }
 }
 
-/// Percent-encoding and base64, in both directions.
+/// Fuzzes percent-encoding and base64 in both directions, and address parsing.
 @Sendable func fuzzText(_ input: [UInt8]) {
     let text = String(decoding: input, as: UTF8.self)
     require(PercentEncoding.decode(PercentEncoding.encode(text)) == text, "decoding restores percent-encoded text")

@@ -14,7 +14,7 @@ import StellarRPC
     require(copy == app, "an app is the same after a conversion to a message and back")
 }
 
-/// The JSON of an app or a service, as a request carries it and as it is stored.
+/// Fuzzes the JSON spec of an app or service, through both the request decoder and the decoder for stored specs.
 @Sendable func fuzzSpec(_ input: [UInt8]) {
     var request = ApplicationCreateRequest()
     request.spec = String(decoding: input, as: UTF8.self)

@@ -1,6 +1,6 @@
 @testable import StellarCore
 
-/// A cron schedule.
+/// Fuzzes cron schedule parsing, and the calculation of the next run.
 @Sendable func fuzzCron(_ input: [UInt8]) {
     guard let schedule = try? CronSchedule(String(decoding: input, as: UTF8.self)) else { return }
     for time in [Int64.min, -1, 1_800_000_000] {
@@ -10,7 +10,7 @@
     require(schedule.next(after: .max, in: .utc) == nil, "there is no run after the end of time")
 }
 
-/// A TZif file.
+/// Fuzzes TZif parsing, and cron schedules in the parsed time zone.
 @Sendable func fuzzTimeZone(_ input: [UInt8]) {
     guard let zone = TimeZoneRules(tzif: input) else { return }
     let times = [Int64.min, 0, 1_800_000_000, .max].flatMap { [$0, zone.nextTransition(after: $0) ?? $0] }

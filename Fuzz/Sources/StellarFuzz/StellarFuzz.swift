@@ -52,14 +52,14 @@ private let chosen: @Sendable ([UInt8]) -> Void = {
     return target
 }()
 
-/// libFuzzer's entry (llvm.org/docs/LibFuzzer.html).
+/// The function that libFuzzer calls for each input (llvm.org/docs/LibFuzzer.html).
 @_cdecl("LLVMFuzzerTestOneInput")
 public func test(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
     chosen(Array(UnsafeBufferPointer(start: start, count: count)))
     return 0
 }
 
-/// The program's `main`: SwiftPM links the symbol of this name instead of libFuzzer's `main`.
+/// The entry point. SwiftPM links this symbol as `main`, in place of libFuzzer's own.
 @_cdecl("StellarFuzz_main")
 public func start(
     _ count: CInt,
@@ -73,7 +73,7 @@ public func start(
 /// Asserts an invariant. If it fails, the process aborts and the fuzzer saves the input.
 func require(_ condition: Bool, _ what: String) {
     guard !condition else { return }
-    // Not print: abort loses buffered output.
+    // Use write instead of print, because abort discards buffered output.
     _ = "violated: \(what)\n".withCString { write(STDERR_FILENO, $0, strlen($0)) }
     abort()
 }

@@ -1,7 +1,8 @@
 @testable import StellarState
 @testable import StellarStore
 
-/// One record as `KEY VALUE`. It is decoded as a row of several tables, and a decoded row must survive being written again.
+/// Fuzzes table rows. The input is one `KEY VALUE` record, which is decoded as a row of several tables. A decoded row
+/// must be readable after it is written back.
 @Sendable func fuzzTables(_ input: [UInt8]) {
     let parts = input.split(separator: UInt8(ascii: " "), maxSplits: 1)
     let keyText = String(decoding: parts.first ?? [], as: UTF8.self)

@@ -2,7 +2,7 @@
 @testable import StellarCore
 @testable import StellarState
 
-/// One JSON value on each line: the status file of a volume, or a request from another node.
+/// Fuzzes volume status files and volume requests from other nodes. The input has one JSON value per line.
 @Sendable func fuzzVolumes(_ input: [UInt8]) {
     let lines = input.split(separator: UInt8(ascii: "\n")).map(Array.init)
     let statuses = lines.compactMap { VolumeStatus($0) }

@@ -3,6 +3,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-// libFuzzer's entry for programs that have a main of their own (llvm.org/docs/LibFuzzer.html, "Using libFuzzer as a
+// libFuzzer's entry point for programs that define their own main (llvm.org/docs/LibFuzzer.html, "Using libFuzzer as a
 // library").
 int LLVMFuzzerRunDriver(int *argc, char ***argv, int (*test)(const uint8_t *data, size_t size));
