@@ -164,6 +164,11 @@ struct CertificateOrderTests {
                 try await certificate("shop.org", first)
             }
             try await second.start()
+            // A handshake without a certificate waits until no order is due, and here a renewal is always due.
+            let search = ["\(second.dataDirectory)/proxy/storage", "-name", "shop.org.crt"]
+            try await eventually("the certificate reaches the second node") {
+                try await ChildProcess.run("find", search).output.isEmpty ? nil : true
+            }
             try await eventually("the second node serves the host") { try await certificate("shop.org", second) }
             try await first.unplug()
             try await authority.point("shop.org", to: second.address)
