@@ -90,29 +90,35 @@ extension Reconciler {
     private func log(_ what: SlotLog, _ id: ContainerID) {
         switch what {
         case .healthChanged(.unhealthy, let reason):
-            logger.warning("unhealthy", metadata: ["slot": "\(id)", "reason": "\(reason)"])
-        case .healthChanged(let health, _): logger.info("\(health.rawValue)", metadata: ["slot": "\(id)"])
+            logger.warning("unhealthy", metadata: ["replica": "\(id)", "reason": "\(reason)"])
+        case .healthChanged(let health, _): logger.info("\(health.rawValue)", metadata: ["replica": "\(id)"])
         case .processEnded(let reason, .leave(let why)):
-            logger.info("process exited", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "no: \(why)"])
+            logger.info(
+                "process exited",
+                metadata: ["replica": "\(id)", "reason": "\(reason)", "restart": "no: \(why)"]
+            )
         case .processEnded(let reason, .restart(let moment)):
             // Round the restart delay up for the log, because some time has passed since it was set: 15.9998 s should read as
             // 16 s.
             let tenths = (max(moment - clock.now, .zero) / .milliseconds(100)).rounded(.up)
             let delay = GoDuration.format(.milliseconds(100) * Int(tenths))
-            logger.info("process exited", metadata: ["slot": "\(id)", "reason": "\(reason)", "restart": "in \(delay)"])
+            logger.info(
+                "process exited",
+                metadata: ["replica": "\(id)", "reason": "\(reason)", "restart": "in \(delay)"]
+            )
         case .didNotRun(let failure) where failure.isWaiting:
-            logger.info("replica is waiting", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
+            logger.info("replica is waiting", metadata: ["replica": "\(id)", "reason": "\(failure.reason)"])
         case .didNotRun(let failure):
-            logger.warning("replica failed to start", metadata: ["slot": "\(id)", "reason": "\(failure.reason)"])
+            logger.warning("replica failed to start", metadata: ["replica": "\(id)", "reason": "\(failure.reason)"])
         case .notRemoved(let failure):
             logger.warning(
                 "cannot remove a replica; retrying",
-                metadata: ["slot": "\(id)", "reason": "\(failure.reason)"]
+                metadata: ["replica": "\(id)", "reason": "\(failure.reason)"]
             )
         case .notUndone(let failure):
             logger.warning(
                 "cannot undo a failed start; retrying",
-                metadata: ["slot": "\(id)", "reason": "\(failure.reason)"]
+                metadata: ["replica": "\(id)", "reason": "\(failure.reason)"]
             )
         }
     }
@@ -180,7 +186,7 @@ extension Reconciler {
             do { try await runner.runtime.relabel(slot, replacing: old) } catch {
                 logger.warning(
                     "cannot change labels",
-                    metadata: ["slot": "\(slot.id)", "reason": "\(Cause(of: error).message)"]
+                    metadata: ["replica": "\(slot.id)", "reason": "\(Cause(of: error).message)"]
                 )
             }
         }

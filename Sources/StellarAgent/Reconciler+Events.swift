@@ -10,7 +10,10 @@ extension Reconciler {
             events.add("\(id)", words)
             // Log only these three states. Process exits and failed starts are logged in more detail through `SlotLog`.
             if [.running, .pulling, .deleting].contains(after.state) {
-                logger.info("replica state changed", metadata: ["slot": "\(id)", "state": "\(after.state.rawValue)"])
+                logger.info(
+                    "replica state changed",
+                    metadata: ["replica": "\(id)", "state": "\(after.state.rawValue)"]
+                )
             }
         }
         guard after.health != before.health, let health = after.health, health != .starting else { return }

@@ -75,7 +75,7 @@ extension Reconciler {
             for failure in await self.reconcile(name, .noticed, { _ in }) {
                 self.logger.warning(
                     "cannot update a replica",
-                    metadata: ["slot": "\(failure.id)", "reason": "\(failure.reason)"]
+                    metadata: ["replica": "\(failure.id)", "reason": "\(failure.reason)"]
                 )
             }
         }

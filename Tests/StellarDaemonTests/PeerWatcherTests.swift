@@ -27,13 +27,15 @@ struct PeerWatcherTests {
         let names = ["a", "b", "c", "d", "serf"]
         var watchers: [String: Int] = [:]
         for own in names.dropLast() {
-            let next = PeerWatcher.peerWatcher(try Self.members(names, own: own))
+            let next = PeerWatcher.peersToWatch(among: try Self.members(names, own: own))
             #expect(next.count == 2 && next[own] == nil && next["serf"] == nil)
             for name in next.keys { watchers[name, default: 0] += 1 }
         }
         #expect(watchers == ["a": 2, "b": 2, "c": 2, "d": 2])
-        #expect(PeerWatcher.peerWatcher(try Self.members(names, own: "d", dead: ["a"])).keys.sorted() == ["b", "c"])
-        #expect(PeerWatcher.peerWatcher(try Self.members(["a"], own: "a")).isEmpty)
+        #expect(
+            PeerWatcher.peersToWatch(among: try Self.members(names, own: "d", dead: ["a"])).keys.sorted() == ["b", "c"]
+        )
+        #expect(PeerWatcher.peersToWatch(among: try Self.members(["a"], own: "a")).isEmpty)
     }
 
     /// Otherwise gossip would spend all of its probes on that node.

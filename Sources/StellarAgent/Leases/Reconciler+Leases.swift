@@ -53,7 +53,7 @@ extension Reconciler {
         guard machines[id] != nil else { return }
         logger.warning(
             "cannot reach a majority of nodes; stopping a replica that has availability: once",
-            metadata: ["slot": "\(id)"]
+            metadata: ["replica": "\(id)"]
         )
         // Request a normal stop only if the replica is still assigned to this node. In either case, kill the process at the
         // deadline: a replica that is already being removed could otherwise keep running after its lease expires.

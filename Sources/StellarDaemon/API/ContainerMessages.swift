@@ -14,7 +14,7 @@ extension RuntimeContainer {
         snapshotter = info.snapshotter
         runtime = info.runtime
         extensions = info.extensions.mapValues(Google_Protobuf_Any.init)
-        // The task field is always set. A pid of 0 means that there is no task.
+        // The task field is always set. Its fields are empty if there is no task.
         var message = RuntimeContainer.Task()
         if let task = info.task {
             message.pid = task.pid
@@ -34,7 +34,7 @@ extension Google_Protobuf_Any {
 }
 
 extension RuntimeContainer {
-    /// Returns the image name without its digest, which the API reports in a separate field.
+    /// Returns the image name without its digest.
     static func name(_ image: String) -> String { ImageReference(image)?.unpinned.description ?? image }
 }
 

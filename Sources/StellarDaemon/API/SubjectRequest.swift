@@ -20,7 +20,9 @@ extension ApplicationScaleRequest: SubjectRequest { var subject: String { name }
 extension ApplicationStartRequest: SubjectRequest { var subject: String { name } }
 extension ApplicationStopRequest: SubjectRequest { var subject: String { name } }
 extension ClusterForgetRequest: SubjectRequest { var subject: String { node } }
-extension ClusterScheduleRequest: SubjectRequest { var subject: String { node } }
+extension ClusterScheduleRequest: SubjectRequest {
+    var subject: String { change == .none ? "" : "\(node): \(change)" }
+}
 extension DashboardPublishRequest: SubjectRequest { var subject: String { host } }
 extension DatastoreDeleteRequest: SubjectRequest { var subject: String { "\(bucket)/\(key)" } }
 extension DatastoreSetRequest: SubjectRequest { var subject: String { "\(bucket)/\(key)" } }

@@ -18,7 +18,7 @@ struct CallLog: Sendable {
         let (caller, method) = (call.caller, call.method)
         // Unauthenticated clients must not be able to flood the log.
         let isUnauthenticated = error?.code == .unauthenticated && caller.certificate == nil
-        let level = isUnauthenticated ? .debug : Self.level(method, caller)
+        let level = isUnauthenticated ? .debug : Self.level(of: call)
         // Most calls are neither logged nor reported.
         var name: String { "\(method.service.split(separator: ".").last ?? "")/\(method.name)" }
         var subject: String { String(decoding: call.subject.utf8.prefix(Self.maximumSubjectBytes), as: UTF8.self) }
@@ -63,7 +63,7 @@ struct CallLog: Sendable {
         StellarMethods.Cluster.forget: "forgot node",
         StellarMethods.Cluster.changeKeys: "changed the gossip keys",
         StellarMethods.Cluster.changeQuarantine: "reviewed quarantined changes",
-        StellarMethods.Cluster.schedule: "drained, cordoned or uncordoned node",
+        StellarMethods.Cluster.schedule: "changed the scheduling of",
         StellarMethods.Dashboard.publish: "changed the dashboard's host name",
         StellarMethods.Images.push: "pushed image",
         StellarMethods.Images.delete: "removed image",
@@ -102,7 +102,10 @@ struct CallLog: Sendable {
     /// The subject is truncated because the caller controls it.
     private static let maximumSubjectBytes = 300
 
-    private static func level(_ method: RPCMethod, _ caller: Caller) -> Logger.Level {
+    private static func level(of call: RPCServerCall) -> Logger.Level {
+        let (caller, method) = (call.caller, call.method)
+        // `sctl node drain` polls with requests that change nothing, and therefore have no subject.
+        if method == StellarMethods.Cluster.schedule, call.subject.isEmpty { return .debug }
         // The network plugin makes these calls for every container.
         if caller.transport == .unix, method.service == StellarMethods.Network.serviceName { return .debug }
         // An admin's dashboard asks for waiting hosts every few seconds.

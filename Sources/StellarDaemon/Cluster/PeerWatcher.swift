@@ -33,7 +33,7 @@ struct PeerWatcher: Sendable {
         )
         async let running: Void = calls.run()
         await controller.run(on: [gossip.changes()]) {
-            for (name, address) in watched.watch(Self.peerWatcher(await gossip.members())) {
+            for (name, address) in watched.watch(Self.peersToWatch(among: await gossip.members())) {
                 calls.submit {
                     await watch(name, at: address, while: { watched.isWanted(name, at: address) })
                     watched.end(name)
@@ -45,7 +45,7 @@ struct PeerWatcher: Sendable {
     }
 
     /// Returns the API addresses of the nodes to watch, keyed by name.
-    static func peerWatcher(_ members: [ClusterMember]) -> [String: String] {
+    static func peersToWatch(among members: [ClusterMember]) -> [String: String] {
         guard let own = members.first(where: \.isSelf)?.name else { return [:] }
         let others = members.filter { !$0.isSelf && $0.state == .alive }.sorted { $0.name < $1.name }
         var found: [String: String] = [:]

@@ -183,7 +183,7 @@ actor Rescheduler {
                 context.logger.notice(
                     "moving a replica",
                     metadata: [
-                        "slot": "\(id)", "from": "\(desired.assignment[id] ?? "")", "to": "\(node)",
+                        "replica": "\(id)", "from": "\(desired.assignment[id] ?? "")", "to": "\(node)",
                         "because": "\(reason)",
                     ]
                 )

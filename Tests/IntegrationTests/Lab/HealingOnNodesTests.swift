@@ -42,6 +42,9 @@ struct HealingOnNodesTests {
 
             // Planned maintenance.
             try await first.sctl("node", "drain", second.name)
+            let events = try await first.sctl("events")
+            #expect(events.ranges(of: "changed the scheduling").count == 1, "\(events)")
+            #expect(events.contains("changed the scheduling of \(second.name): drain"), "\(events)")
             #expect(try await second.running().isEmpty)
             #expect(try await cluster.places(of: "web", among: [first, third]).count == 3)
             try await third.sctl("node", "uncordon", second.name)
