@@ -114,9 +114,9 @@ struct HealthTests {
             let reason = "unhealthy (false exited with status 1; it will not be restarted: the restart policy is never)"
             try await eventually("the policy leaves it") { try await health(node).first == reason ? true : nil }
             #expect(try await node.run("cluster", "health").errors.contains("shop.web.0 is unhealthy"))
-            #expect(
-                try await node.sctl("why", "shop.web.0").contains("shop.web.0 is unhealthy, so it receives no requests")
-            )
+            let why = try await node.sctl("why", "shop.web.0")
+            #expect(why.contains("1 of 1 replica running, 1 not ready."), "\(why)")
+            #expect(why.contains("shop.web.0 is unhealthy, so it receives no requests"), "\(why)")
 
             // Disabling the check does not restart the process.
             let before = try await tasks(node)

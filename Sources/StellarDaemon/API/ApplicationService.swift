@@ -117,7 +117,7 @@ struct ApplicationService: Sendable {
             },
             .serverStreaming(StellarMethods.Application.rollbackStream) {
                 (request: ApplicationRollbackRequest, writer, call) in
-                try await respond(writer, to: call, deploying: request.name) {
+                try await respond(writer, to: call, deploying: request.name, verb: "Rolled back") {
                     let command = try await apps.commands.rollbackCommand(for: request.name, to: request.version)
                     if let app = command.spec(given: nil) {
                         try check(app, by: call.caller)
@@ -208,11 +208,14 @@ struct ApplicationService: Sendable {
     }
 
     /// Runs a command for the caller, and streams its progress.
+    ///
+    /// - Parameter verb: The start of the lines that report a successful deploy of `app`.
     func respond(
         _ writer: RPCResponseWriter<ApplicationCreateProgress>,
         to call: RPCServerCall,
         warnsOfProblems: Bool = false,
         deploying app: String? = nil,
+        verb: String = "Deployed",
         _ command: @escaping @Sendable (@escaping ProgressHandler) async throws -> Void
     ) async throws {
         let node = apps.context.node.id
@@ -233,7 +236,8 @@ struct ApplicationService: Sendable {
                 outcome.add(await urlCheck.reports(for: desired), isNew: !before.contains { $0.app.name == app })
             }
         }
-        for line in outcome.summary + (warnings + outcome.warnings).map({ "warning: \($0)" }) {
+        let summary = outcome.deployed.map { "\(verb) \($0)" }
+        for line in summary + (warnings + outcome.warnings).map({ "warning: \($0)" }) {
             var message = ApplicationCreateProgress()
             message.node = node
             message.message = line

@@ -112,7 +112,8 @@ struct AppExplainer {
     }
 
     private func summary(_ slots: [(slot: ContainerID, node: String)]) -> String {
-        let running = slots.count { picture.isRunning($0.slot, on: $0.node) }
+        let running = slots.filter { picture.isRunning($0.slot, on: $0.node) }
+        let notReady = running.count { picture.status($0.slot, on: $0.node)?.isServing == false }
         let name = selection.description
         // A replica on an unreachable node may still be running.
         let unknown = slots.count { !picture.node($0.node).isAvailable }
@@ -120,7 +121,8 @@ struct AppExplainer {
             return "\(name): the state of its replica is unknown because \(slots[0].node) is unreachable."
         }
         let rest = unknown == 0 ? "" : "; the state of \(unknown) is unknown"
-        return "\(name): \(running) of \(count(slots.count)) running\(rest)."
+        let readiness = notReady == 0 ? "" : ", \(notReady) not ready"
+        return "\(name): \(running.count) of \(count(slots.count)) running\(readiness)\(rest)."
     }
 
     private func count(_ number: Int) -> String { number == 1 ? "1 replica" : "\(number) replicas" }

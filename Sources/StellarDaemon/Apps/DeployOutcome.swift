@@ -5,8 +5,8 @@ import StellarState
 struct DeployOutcome {
     /// The reason the command must fail, if any. `service` has the form `app.service`.
     private(set) var failure: (service: String, reason: String)?
-    /// The lines that tell the user what was deployed.
-    private(set) var summary: [String] = []
+    /// The services whose URLs work, each with its URL; or the app's name, if it has no URLs.
+    private(set) var deployed: [String] = []
     private(set) var warnings: [String] = []
     private var app = ""
 
@@ -49,7 +49,7 @@ struct DeployOutcome {
     ///
     /// - Parameter isNew: whether this is the app's first version.
     mutating func add(_ reports: [URLReport], isNew: Bool) {
-        summary = reports.isEmpty ? ["Deployed \(app)"] : reports.filter { $0.failure == nil }.map(\.summary)
+        deployed = reports.isEmpty ? [app] : reports.filter { $0.failure == nil }.map(\.summary)
         for warning in reports.flatMap(\.warnings) where !warnings.contains(warning) { warnings.append(warning) }
         guard let broken = reports.first(where: { $0.failure != nil }), let reason = broken.failure else { return }
         let advice = isNew ? "" : ". The new version stays in place; to roll back: sctl rollback \(app)"

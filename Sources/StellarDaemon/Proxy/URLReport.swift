@@ -27,8 +27,8 @@ struct URLReport: Sendable, Hashable {
     var isCertificatePending = false
 
     var summary: String {
-        guard case .status(let status) = response, !isCertificatePending else { return "Deployed \(service): \(url)" }
-        return "Deployed \(service): \(url) (HTTP \(status))"
+        guard case .status(let status) = response, !isCertificatePending else { return "\(service): \(url)" }
+        return "\(service): \(url) (HTTP \(status))"
     }
 
     var warnings: [String] { [requestWarning, dnsWarning, certificateWarning].compactMap(\.self) }

@@ -54,6 +54,9 @@ package struct ReplicaStatus: StoredValue {
         self.specification = specification
     }
 
+    /// Whether the replica receives requests while it runs: it passes its health check, or has none.
+    package var isServing: Bool { health.map { $0 == .known(.healthy) } ?? true }
+
     /// The state and its reason: `failed: exited with status 1`.
     package var summary: String { reason.isEmpty ? state.rawValue : "\(state.rawValue): \(reason)" }
 
@@ -61,7 +64,7 @@ package struct ReplicaStatus: StoredValue {
     package var replica: Replica? {
         guard state == .known(.running), let address = address.flatMap({ IPv4Address($0) }) else { return nil }
         var replica = Replica(address: address, endpoints: endpoints, startedAt: startedAt, pid: pid)
-        replica.isServing = health.map { $0 == .known(.healthy) } ?? true
+        replica.isServing = isServing
         return replica
     }
 }
