@@ -231,7 +231,8 @@ import Testing
         replica.status?.healthReason = "status 503"
         var gate = RolloutGate(now: start)
         let steps: [(Health, RolloutGate.Verdict)] = [
-            (.starting, .wait([id])), (.healthy, .passed), (.unhealthy, .failed(id, "unhealthy: status 503")),
+            (.starting, .wait([id])), (.healthy, .passed),
+            (.unhealthy, .failed(id, "its health check failed: status 503")),
         ]
         for (health, verdict) in steps {
             replica.status?.health = .known(health)
@@ -240,5 +241,8 @@ import Testing
         #expect(
             gate.waitMessage(for: replica, now: start + .seconds(23)).hasSuffix("status 503 (timeout in 40s)")
         )
+        // A status that describes the old container says nothing about the new one.
+        replica.status?.specification = .init(of: app(1, "v1").services[0])
+        #expect(gate.waitMessage(for: replica, now: start).contains("it is not running yet"))
     }
 }

@@ -134,6 +134,11 @@ struct VolumesViewTests {
             let health = try await view(nodes).health
             #expect(health.problems == [])
             #expect(health.warnings.map { $0.prefix(20) } == ["n2 has diverged data"])
+            let report = try #require(
+                nodes["n1"].reconciler.cache.volumeReports(nodes: await nodes["n1"].apps.context.nodes()).first
+            )
+            let warning = report.warnings(standby: StandbyPolicy(copies: 1, every: .seconds(300)), now: 0).first
+            #expect(warning?.contains("n2 cannot hold a standby copy") == true)
             let hint = "sctl volumes list --size demo.data"
             #expect(health.warnings.first?.contains(hint) == true)
             await expectError(hint) {

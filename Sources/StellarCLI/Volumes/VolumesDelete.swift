@@ -93,7 +93,8 @@ struct VolumesDelete: Verb {
 
     func run() async throws {
         let outcome = try await withClient(limit: nil) { try await $0.volumes.delete(argument.volume, on: node ?? "") }
-        report(outcome, action: "deleted", text: "deleted \(outcome.volumeList) on \(outcome.nodeList)")
+        let part = node == nil ? "" : "the copy of "
+        report(outcome, action: "deleted", text: "deleted \(part)\(outcome.volumeList) on \(outcome.nodeList)")
         // Without an item, undelete would not bring back this node's data if the volume has newer data elsewhere.
         console.note(
             node == nil

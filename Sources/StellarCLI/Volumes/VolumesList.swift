@@ -13,7 +13,7 @@ struct VolumesList: Verb {
             ROLE describes the data on each node:
 
               primary       The data that replicas use
-              copy          A standby copy of the primary; AGE shows how old it is
+              copy          A standby copy of the primary; DATA AGE shows how old it is
               diverged      Data that may contain writes that the primary does not have
               missing       The primary is not on its node's disk
               unreachable   The primary's node is unreachable, down or forgotten

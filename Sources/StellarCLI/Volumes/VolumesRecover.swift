@@ -15,7 +15,8 @@ struct VolumesPromote: Verb {
         usage: "sctl [global options] volumes promote <name> [--node <node>] [--yes]",
         discussion: """
             Use this command if the primary is lost. Replicas start on the copy, so they lose any writes since it was \
-            last updated. If the old primary comes back, its data is kept and listed as diverged.
+            last updated. The old primary and the other standby copies are kept and listed as diverged. A node \
+            cannot hold a new standby copy until you delete its diverged data.
 
             EXAMPLES:
               sctl volumes promote shop.data        # Show what would be lost

@@ -92,9 +92,8 @@ struct AppExplainer {
         let name = selection.app
         let back = desired.rollbackReason.isEmpty ? [] : ["\(name) was rolled back: \(desired.rollbackReason)."]
         guard let rollout = desired.rollout else { return back }
-        let updated = desired.placed.assignment.count - rollout.slots.count
-        let version = desired.rollbackReason.isEmpty ? "new" : "previous"
-        let progress = "the \(version) version is on \(updated) of \(count(desired.assignment.count))"
+        let action = desired.rollbackReason.isEmpty ? "update" : "roll back"
+        let progress = rollout.slots.isEmpty ? "" : ", with \(count(rollout.slots.count)) left to \(action)"
         guard rollout.state == .paused else {
             let stages = rollout.stages.keys.sorted().map { service in
                 let status = desired.describeStage(of: service) { id in
@@ -102,12 +101,12 @@ struct AppExplainer {
                 }
                 return "\(name).\(service) is \(status)."
             }
-            return back + ["A rollout is in progress: \(progress)."] + stages
+            return back + ["A rollout is in progress\(progress)."] + stages
         }
-        let reason = rollout.reason.isEmpty ? "" : "; \(rollout.reason)"
+        let reason = rollout.reason.isEmpty ? "" : ": \(rollout.reason)"
         let undo = rollout.isFirstDeploy ? "To remove the app: sctl rm" : "To roll back: sctl apps rollout undo"
         return back + [
-            "The rollout is paused: \(progress)\(reason). To continue: sctl apps rollout resume \(name). \(undo) \(name)."
+            "The rollout is paused\(progress)\(reason). To continue: sctl apps rollout resume \(name). \(undo) \(name)."
         ]
     }
 

@@ -47,7 +47,9 @@ struct HostProbes: ProbePort {
         guard case .unhealthy(let words) = finding else { return finding }
         let lines = words.split(whereSeparator: \.isNewline).map(String.init)
         let line = (store?.maskingSecrets(of: id.app, in: lines) ?? lines).joined(separator: " / ")
-        return .unhealthy(line.utf8.count <= Self.shownBytes ? line : "…" + line.suffix(Self.shownBytes))
+        guard line.utf8.count > Self.shownBytes else { return .unhealthy(line) }
+        // The start names the command and its exit status. The end usually has the error.
+        return .unhealthy("\(line.prefix(Self.shownBytes / 4)) … \(line.suffix(Self.shownBytes * 3 / 4))")
     }
 
     private func exec(_ command: [String], _ id: ContainerID, _ timeout: Duration) async -> ProbeResult {

@@ -88,7 +88,9 @@ struct RolloutGate: Sendable {
     }
 
     private func condition(of replica: Replica) -> String {
-        guard let status = replica.status, status.state == .known(.running) else { return "it is not running yet" }
+        guard let status = replica.currentStatus, status.state == .known(.running) else {
+            return "it is not running yet"
+        }
         guard status.health == nil || status.health == .known(.healthy) else {
             return status.healthReason ?? "its health check has not passed yet"
         }
@@ -96,11 +98,7 @@ struct RolloutGate: Sendable {
     }
 
     private mutating func state(of replica: Replica, now: Instant) -> State {
-        // Treat the replica as pending until its node reports a status for the new spec. An earlier status describes the old
-        // container.
-        guard let status = replica.status, status.specification ?? replica.specification == replica.specification,
-            case .known(let state) = status.state
-        else { return .pending }
+        guard let status = replica.currentStatus, case .known(let state) = status.state else { return .pending }
         switch state {
         case .running: break
         case .stopped: return status.isOver == true ? .ready : .pending
@@ -109,7 +107,7 @@ struct RolloutGate: Sendable {
         }
         if runs[replica.id]?.pid != status.pid { runs[replica.id] = (status.pid, now) }
         switch status.health {
-        case .known(.unhealthy): return .failed("unhealthy: \(status.healthReason ?? "")")
+        case .known(.unhealthy): return .failed("its health check failed: \(status.healthReason ?? "")")
         case .known(.starting), .unknown: return .pending
         case .known(.healthy), nil:
             let ready = (runs[replica.id]?.since ?? now) + status.minimumAge(for: replica.service)
@@ -117,6 +115,13 @@ struct RolloutGate: Sendable {
             nextReady = min(nextReady ?? ready, ready)
             return .pending
         }
+    }
+}
+
+extension RolloutGate.Replica {
+    /// The status, once the node has reported one for the new spec. An earlier status describes the old container.
+    fileprivate var currentStatus: ReplicaStatus? {
+        status?.specification ?? specification == specification ? status : nil
     }
 }
 

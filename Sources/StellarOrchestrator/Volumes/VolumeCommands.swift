@@ -184,7 +184,7 @@ package struct VolumeCommands: Sendable {
             let writes =
                 holder.status.updatedAt.map { "without the writes made after \(WallClock.rfc3339($0))" }
                 ?? "without the writes made on other nodes, whose data is kept as diverged"
-            return "volume \(report.volume) continues from \(source), \(writes)"
+            return "volume \(report.volume) will continue from \(source), \(writes)"
         }
         return try await replacePrimary(of: group, by: .promote, on: node, losses: losses, isConfirmed: isConfirmed)
     }
@@ -379,7 +379,8 @@ package struct VolumeCommands: Sendable {
         guard let volume = VolumeID(name), !volume.isOfImage else {
             throw AppError(
                 .invalidArgument,
-                "invalid volume name \"\(name)\": write it as APP.VOLUME, with letters, digits and hyphens"
+                "invalid volume name \"\(name)\": write it as APP.VOLUME, with letters, digits and hyphens. "
+                    + "For a Compose volume, replace underscores with hyphens"
             )
         }
         return volume

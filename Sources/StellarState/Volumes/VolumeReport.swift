@@ -123,7 +123,10 @@ package struct VolumeReport: Sendable {
     package func warnings(standby: StandbyPolicy?, now: Int64) -> [String] {
         guard condition == .ready else { return [] }
         let warnings = others.filter { $0.status.role == .diverged }.map { holder in
-            "\(holder.node) has diverged data for volume \(volume), which may contain writes that the primary lacks. "
+            let origin = Self.age(of: holder.status, now: now).map { " (a former standby copy, \($0) old)" } ?? ""
+            let effect = standby == nil ? "" : "Until you delete it, \(holder.node) cannot hold a standby copy. "
+            return "\(holder.node) has diverged data for volume \(volume)\(origin), "
+                + "which may contain writes that the primary lacks. \(effect)"
                 + "\(sizeHint). To save the diverged data: sctl volumes backup \(volume) --node \(holder.node). "
                 + "To delete it: sctl volumes delete \(volume) --node \(holder.node)"
         }
