@@ -440,7 +440,7 @@ struct AppsOnManyNodesTests {
             let error = await #expect(throws: AppError.self) {
                 try await nodes["n1"].apps.restarts.restart("demo.web", log.report)
             }
-            #expect(error?.message.contains("demo.web.0: unhealthy") == true, "\(error?.message ?? "")")
+            #expect(error?.message.contains("demo.web.0: its health check failed") == true, "\(error?.message ?? "")")
             #expect(log.words.last?.hasPrefix("demo.web.2: not restarted, because demo.web.0 failed: ") == true)
         }
     }
