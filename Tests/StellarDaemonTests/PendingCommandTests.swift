@@ -142,6 +142,21 @@ import Testing
             }
         }
     }
+
+    /// A restarted daemon accepts commands at once, but resumes interrupted ones only after it has synced with a peer.
+    @Test func deleteCancelsInterruptedDeployBeforeItResumes() async throws {
+        try await FakeNodes.with { nodes in
+            let one = try nodes["n1"]
+            _ = try await whilePulling(nodes, { try await one.apps.create(app) { _ in } }) {
+                try await nodes.restart("n1")
+            }
+            let restarted = try nodes["n1"]
+            try await restarted.apps.delete("demo") { _ in }
+            #expect(await restarted.view.applications().isEmpty)
+            #expect(restarted.apps.commands.pending.interrupted().isEmpty)
+        }
+    }
+
     @Test(arguments: [false, true])
     func aDaemonThatLostItsDiskLearnsOfItsCommandsFromOthers(isOver: Bool) async throws {
         try await FakeNodes.with { nodes in

@@ -361,11 +361,11 @@ package struct CommandRunner: Sendable {
     /// Deletes an app, service or replica, and returns once every reachable node has removed the affected containers.
     private func delete(_ command: AppCommand, _ progress: @escaping ProgressHandler) async throws -> AppVersion.Write {
         let name = command.app
-        let peers = await context.nodes().filter { !$0.isSelf }.map(\.id)
-        // If the app does not exist yet but another node is running its first deploy, write a tombstone to cancel that
-        // deploy.
+        let members = await context.nodes().map(\.id)
+        // If the app does not exist yet but its first deploy is pending, write a tombstone to cancel that deploy. It may be
+        // running on another node, or waiting to resume on this one after a restart.
         if command == .delete(name), cache.apps[name] == nil,
-            context.store.pendingCommands(on: peers, cache)[name] != nil,
+            context.store.pendingCommands(on: members, cache)[name] != nil,
             let tombstone = try await context.writer.writeRevision(of: name, nil, after: cache.versions[name])
         {
             return tombstone.version.command
