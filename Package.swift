@@ -8,6 +8,11 @@ let isStrict = Context.environment["STELLAR_STRICT"] != nil
 /// The commit that `--version` reports. The Makefile sets it from `scripts/commit.sh`.
 let commit = Context.environment["STELLAR_COMMIT"] ?? ""
 
+/// Works around a code generation bug in Swift 6.3. If a throwing function ends by copying memory, LLVM emits a tail call to
+/// `memcpy` without clearing the error register, so the caller can catch an error that was never thrown.
+/// `scripts/release.sh` passes the same flags for the dependencies, and `scripts/check-tail-calls.sh` checks the result.
+let noTailCalls = ["-Xclang", "-default-function-attr", "-Xclang", "disable-tail-calls=true"].flatMap { ["-Xcc", $0] }
+
 // Settings shared by all Swift targets.
 let swiftSettings: [SwiftSetting] =
     [
@@ -15,6 +20,7 @@ let swiftSettings: [SwiftSetting] =
         .enableUpcomingFeature("ExistentialAny"),
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("MemberImportVisibility"),
+        .unsafeFlags(noTailCalls, .when(configuration: .release)),
     ] + (isStrict ? [.treatAllWarnings(as: .error)] : [])
 
 // Traits that would link the full Foundation (46 MB of ICU) are disabled.
@@ -95,8 +101,8 @@ let package = Package(
         executable(
             "stellar",
             [
-                "StellarAPI", "StellarCore", "StellarDaemon", "StellarNet", "StellarRPC", "StellarRPCProtobuf",
-                argumentParser, logging, protobuf,
+                "CStellarCrash", "StellarAPI", "StellarCore", "StellarDaemon", "StellarNet", "StellarRPC",
+                "StellarRPCProtobuf", argumentParser, logging, protobuf,
             ] + nio
         ),
         executable("sctl", ["StellarCLI"]),
@@ -206,6 +212,12 @@ let package = Package(
         system("CZlib", "zlib", apt: "zlib1g-dev"),
         .target(name: "CCurl", cSettings: [.define("_GNU_SOURCE")]),
         .target(name: "CStellarLinux", cSettings: [.define("_GNU_SOURCE")]),
+        .target(
+            name: "CStellarCrash",
+            dependencies: ["CZlib"],
+            cSettings: [.define("_GNU_SOURCE")],
+            linkerSettings: [.unsafeFlags(["-Xlinker", "--wrap=pthread_create"], .when(configuration: .release))]
+        ),
         .target(name: "CStellarDashboard"),
         .target(name: "CStellarPackaging"),
         .target(name: "CStellarVersion", cSettings: [.define("STELLAR_COMMIT", to: "\"\(commit)\"")]),

@@ -26,11 +26,22 @@ link=(
     -Xswiftc "-L$static" -Xswiftc -Xclang-linker -Xswiftc -static-libgcc
     -Xswiftc -Xfrontend -Xswiftc -function-sections
 )
+# The dependencies need the workaround that Package.swift explains at `noTailCalls`, too.
+no_tail_calls=(-Xcc -Xclang -Xcc -default-function-attr -Xcc -Xclang -Xcc disable-tail-calls=true)
 
 # build PRODUCT: leaves a stripped copy in .build-release/PRODUCT.
 build() {
-    swift build -c release --static-swift-stdlib -debug-info-format none "${link[@]}" --scratch-path .build-release --product "$1"
+    swift build -c release --static-swift-stdlib -debug-info-format none "${no_tail_calls[@]}" "${link[@]}" \
+        --scratch-path .build-release --product "$1"
     strip -o ".build-release/$1" ".build-release/release/$1"
+}
+
+# Adds the daemon's function names to its stripped copy, for crash reports. CStellarCrash.c describes the format.
+add_symbols() {
+    nm --numeric-sort --radix=d --defined-only .build-release/release/stellar |
+        awk '$2 ~ /^[tTwW]$/ && $1 + 0 > start {printf "%x %s\n", $1 - start, name; start = $1 + 0; name = $3}' |
+        swift demangle --simplified | c++filt --no-params | gzip -9n > .build-release/symbols.gz
+    objcopy --add-section .stellar_symbols=.build-release/symbols.gz .build-release/stellar
 }
 
 [ $# -gt 0 ] || set -- stellar sctl stellar-simulator
@@ -38,6 +49,7 @@ mkdir -p bin
 for product in "$@"; do
     build "$product"
     if [ "$product" = stellar ]; then
+        add_symbols
         build stellar-log
         scripts/bundle.sh .build-release/stellar .build-release/stellar-log bin/stellar
         # The daemon does not need this link, but the original Stellar's installation instructions copy it.

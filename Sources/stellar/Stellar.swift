@@ -1,4 +1,5 @@
 import ArgumentParser
+import CStellarCrash
 import StellarAPI
 import StellarDaemon
 import StellarNet
@@ -20,6 +21,7 @@ struct Stellar: AsyncParsableCommand {
     var debug = false
 
     static func main() async {
+        CStellar_report_crashes()
         let name = CommandLine.arguments.first?.split(separator: "/").last ?? ""
         if name == IPAMPluginRequest.program { IPAMPlugin.run() } else { await main(nil) }
     }
