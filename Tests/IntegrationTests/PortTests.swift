@@ -184,6 +184,23 @@ struct PortTests {
         }
     }
 
+    @Test func portWorksOnEveryNodeAsSoonAsDeployExits() async throws {
+        try await StellarCluster.with(3, containerd: .shared) { cluster in
+            let image = try await cluster.push("busybox", .busybox())
+            try await cluster.form()
+            try await cluster.haveRoutes()
+            for round in 0..<6 {
+                let front = cluster.nodes[round % 3]
+                let port = 8080 + round
+                let app = Self.app("app\(round)", image, #""\#(port):80""#, node: cluster.nodes[round / 2].name)
+                try await front.sctl("deploy", "-f", front.file("app.json", app))
+                for node in cluster.nodes {
+                    #expect(try await node.read("\(node.address):\(port)") == "app\(round).page.0", "\(node.name)")
+                }
+            }
+        }
+    }
+
     private static let guardCheck = "iptables-save -t mangle | grep STELLAR-stellar0-lo"
 
     /// An app that serves the replica's name, and the client's address at `/cgi-bin/who`.

@@ -170,6 +170,21 @@ struct NodeStateTests {
         }
     }
 
+    @Test func drainedReplicaStaysOutWhenOlderStatusesArriveLate() async throws {
+        try await with { database in
+            let directory = ServiceDirectory(store: try await ReplicatedStore.alone(database, node: "n"))
+            let id = ContainerID(app: "a", service: "s", replica: 0)
+            let address = IPv4Address(172, 16, 0, 2)
+            directory.set(id, on: "other", Replica(address: address, pid: 7))
+            directory.setEnding(id, on: "other", pid: 8, now: .now)
+            directory.set(id, on: "other", nil)
+            directory.set(id, on: "other", Replica(address: address, pid: 8))
+            #expect(directory.serving().isEmpty)
+            directory.set(id, on: "other", Replica(address: address, pid: 9))
+            #expect(directory.serving().count == 1)
+        }
+    }
+
     @Test func replicaStatusKeepsItsStoredFormAndAnUnknownState() throws {
         let text = #"{"endpoints":[],"pid":0,"reason":"","restarts":0,"startedAt":0,"state":"running"}"#
         let status = ReplicaStatus(SlotStatus(state: .running), endpoints: [])

@@ -731,6 +731,11 @@ extension StellarClient {
         package func restart(_ request: PeerAppRestartRequest, _ body: (PeerAppEvent) async throws -> Void) async throws {
             try await client.stream(StellarMethods.PeerApps.restart, request, body)
         }
+
+        /// Stores an app's records, followed by its replicas' statuses. Returns when the called node forwards its published ports.
+        package func publishPorts(_ request: PeerAppApplyRequest) async throws {
+            try await client.send(StellarMethods.PeerApps.publishPorts, request)
+        }
     }
 
     /// The methods of `io.stellar.peer.v1.Images`.

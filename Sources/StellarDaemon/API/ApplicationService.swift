@@ -12,6 +12,7 @@ struct ApplicationService: Sendable {
     var view: AppsView
     var proxy: ProxyService
     var urlCheck: URLCheck
+    var ports: PortConfirmation
     var keyring: KeyringKeeper
     /// Returns a description of each problem that this node currently has.
     var problems: @Sendable () async -> [String]
@@ -227,6 +228,7 @@ struct ApplicationService: Sendable {
         var warnings = warnsOfProblems ? await problems().map { "\(node): \($0)" } : []
         var outcome = DeployOutcome()
         if let app, let desired = apps.context.cache.current.apps[app] {
+            warnings += await ports.confirm(desired)
             let after = ProxyRoutes(apps.context.cache.current.apps.values)
             if after.apps.contains(app) { await urlCheck.waitForOtherProxies() }
             let proxies = await proxy.check(afterDeploying: app, from: ProxyRoutes(before), to: after)

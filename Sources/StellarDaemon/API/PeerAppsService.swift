@@ -13,6 +13,7 @@ struct PeerAppsService: Sendable {
     static let heartbeat = Duration.seconds(1)
 
     var node: LocalNode
+    var ports: PortConfirmation
 
     var service: RPCService {
         let node = node
@@ -45,6 +46,9 @@ struct PeerAppsService: Sendable {
                 .serverStreaming(StellarMethods.PeerApps.restart) { (request: PeerAppRestartRequest, writer, _) in
                     let ids = try request.slots.map { try Self.id($0) }
                     try await respond(writer) { try await node.restart(ids, $0).message }
+                },
+                .unary(StellarMethods.PeerApps.publishPorts) { (request: PeerAppApplyRequest, _) in
+                    try await ports.publish(request)
                 },
             ]
         )

@@ -37,7 +37,10 @@ struct RemoteNames: Sendable {
             group.addTask {
                 for await change in news {
                     switch change {
-                    case .entries(let entries): for entry in entries { read(entry) }
+                    case .entries(let entries):
+                        for key in entries.compactMap(Tables.replicas.key) {
+                            directory.reload(key.child, on: key.parent)
+                        }
                     case .everything: readAll()
                     }
                 }
@@ -65,11 +68,6 @@ struct RemoteNames: Sendable {
             all[row.key.parent, default: [:]][row.key.child] = row.value.replica
         }
         directory.set(others: all)
-    }
-
-    func read(_ entry: StoreEntry) {
-        guard let key = Tables.replicas.key(of: entry), key.parent != own else { return }
-        directory.set(key.child, on: key.parent, Tables.replicas.row(entry)?.value.replica)
     }
 
     /// - Returns: Whether any node is down.

@@ -26,7 +26,8 @@ actor NodePorts {
     private var basis: (versions: [String: AppVersion], services: Set<String>)?
     /// The forwards in the firewall; nil until they have been applied.
     private var published: [PortForward]?
-    private var failure: String?
+    /// Why the last change of the firewall failed; nil if it succeeded.
+    private(set) var failure: String?
     /// The ports that are not published on this node, with the reason for each.
     private(set) var taken: [PublishedPort: String] = [:]
 
@@ -107,7 +108,7 @@ actor NodePorts {
             }
             self.taken = taken
         }
-        guard wanted != published else { return }
+        guard wanted != published || failure != nil else { return }
         do {
             try await publish(wanted)
             (published, failure) = (wanted, nil)

@@ -97,6 +97,7 @@ extension DaemonParts {
                 cluster: operations,
                 localAddresses: AddressDetection.candidates().map(\.address)
             ),
+            ports: traffic.portConfirmation,
             keyring: operations.keyring,
             problems: { [problems = context.problems] in await problems.current(.containers) },
             permissions: control.permissions,
@@ -108,7 +109,7 @@ extension DaemonParts {
     private func nodeServices(_ health: HealthService) -> [RPCService] {
         let reconciler = runtime.reconciler
         return [
-            PeerAppsService(node: LocalNode(reconciler: reconciler)).service,
+            PeerAppsService(node: LocalNode(reconciler: reconciler), ports: traffic.portConfirmation).service,
             PeerVolumesService(
                 node: LocalNode(reconciler: reconciler),
                 host: runtime.volumes,

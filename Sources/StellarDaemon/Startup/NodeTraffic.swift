@@ -18,6 +18,10 @@ struct NodeTraffic: DrainEnvironment {
         ReplicaDrain(node: cluster.own.id, cache: cache, directory: directory, environment: self, clock: clock)
     }
 
+    var portConfirmation: PortConfirmation {
+        PortConfirmation(cluster: cluster, cache: cache, directory: directory, ports: ports)
+    }
+
     func nodes() async -> [NodeView] { await cluster.nodes() }
 
     func responding(_ nodes: [NodeView], limit: Duration) async -> Set<String> {

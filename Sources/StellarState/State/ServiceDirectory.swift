@@ -121,15 +121,28 @@ package final class ServiceDirectory: Sendable {
     ///
     /// - Parameter replica: nil if the replica is not running.
     package func set(_ id: ContainerID, on node: String, _ replica: Replica?) {
-        state.withLock { state in
-            guard state.replicas[node]?[id] != replica else { return }
-            state.replicas[node, default: [:]][id] = replica
-            // If the process that was marked as shutting down has exited or been replaced, clear the mark.
-            if let ending = state.ending[node]?[id], ending.pid != replica?.pid { state.ending[node]?[id] = nil }
-            guard state.counts(id, on: node) else { return }
-            let isEnding = replica.map { state.isEnding($0, id, on: node) } ?? false
-            serve(id, on: node, isEnding ? nil : replica, &state)
+        state.withLock { set(id, on: node, to: replica, in: &$0) }
+    }
+
+    /// Updates a replica of another node from its status in the store. This node's own replicas are left unchanged.
+    package func reload(_ id: ContainerID, on node: String) {
+        guard node != store.node else { return }
+        // Read the store while holding the mutex, so that a slow caller cannot overwrite a newer status.
+        state.withLock { set(id, on: node, to: store.status(of: id, on: node)?.replica, in: &$0) }
+    }
+
+    private func set(_ id: ContainerID, on node: String, to replica: Replica?, in state: inout State) {
+        let previous = state.replicas[node]?[id]
+        guard previous != replica else { return }
+        state.replicas[node, default: [:]][id] = replica
+        // Clear the shutdown mark once the marked process has been replaced. A drain request can overtake gossip, so a status
+        // of another process may also be an older one.
+        if let pid = state.ending[node]?[id]?.pid, pid == previous?.pid, pid != replica?.pid {
+            state.ending[node]?[id] = nil
         }
+        guard state.counts(id, on: node) else { return }
+        let isEnding = replica.map { state.isEnding($0, id, on: node) } ?? false
+        serve(id, on: node, isEnding ? nil : replica, &state)
     }
 
     /// Marks a replica's process as shutting down, which removes the replica from DNS and stops new requests from this node.
