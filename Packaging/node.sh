@@ -81,6 +81,8 @@ missing_packages() {
     [ -x /usr/lib/cni/bridge ] || [ -x /opt/cni/bin/bridge ] || echo containernetworking-plugins
     [ -e /etc/ssl/certs/ca-certificates.crt ] || echo ca-certificates
     [ -e /usr/share/zoneinfo/UTC ] || echo tzdata
+    # A server that is itself a container, for example, may have no WireGuard in its kernel.
+    [ -d /sys/module/wireguard ] || modprobe --dry-run wireguard 2> /dev/null || has wireguard-go || echo wireguard-go
     if grep -qs Y /sys/module/apparmor/parameters/enabled && ! has apparmor_parser; then echo apparmor; fi
 }
 
