@@ -9,7 +9,7 @@ endif
 export STELLAR_COMMIT
 
 .DEFAULT_GOAL := release
-.PHONY: help build release docker-build package test-vm demo demo-clean lab lab-clean test-unit test soak format lint docs reference bench generate sim sim-report
+.PHONY: help build release docker-build package test-vm demo demo-clean lab lab-clean test-unit check test test-asan fuzz soak format lint docs reference bench generate sim sim-report
 
 help:
 	@echo 'make             builds release binaries in bin/ (also: make release)'
@@ -19,11 +19,15 @@ help:
 	@echo 'make demo        sets up one node on this machine and deploys an example app (root)'
 	@echo 'make demo-clean  removes the demo'
 	@echo 'make lab         starts a cluster of N=3 nodes on this machine, for manual testing (root)'
+	@echo 'make lab SERVERS=2  starts bare servers with systemd and sshd instead, and a laptop with sctl (root)'
 	@echo 'make lab-clean   removes the lab'
 	@echo 'make test-unit   runs the unit tests, in about two minutes once built'
-	@echo 'make test        runs every test, in about 40 minutes (root)'
-	@echo 'make test-vm     tests installs, upgrades and reboots on two virtual machines (root)'
-	@echo 'make soak        runs the long fault tests; SOAK=10 sets the minutes per randomized test (root)'
+	@echo 'make check       runs lint, unit tests, short simulations and a few end-to-end tests (root)'
+	@echo 'make test        runs every test, with the integration tests on release binaries (root)'
+	@echo 'make test-asan   runs the unit and integration tests with AddressSanitizer (root)'
+	@echo 'make fuzz        runs every fuzz target, or TARGETS="dns yaml", for FUZZ=30 seconds each'
+	@echo 'make test-vm     tests AppArmor, WireGuard, reboots and power cuts on two virtual machines (root)'
+	@echo 'make soak        runs the long fault and upgrade tests; SOAK=10 sets the minutes per randomized test (root)'
 	@echo 'make bench       runs the benchmarks (root)'
 	@echo 'make sim         runs simulations with new seeds, or SEEDS=1-1000; NODES=100 sets the gossip and store cluster size'
 	@echo 'make sim-report  regenerates the plots in Docs/Internals'
@@ -36,8 +40,7 @@ help:
 
 build:
 	@scripts/packages.sh build
-	@scripts/swift-version.sh
-	swift build
+	@scripts/build.sh
 
 release:
 	@scripts/release.sh
@@ -55,16 +58,28 @@ demo-clean:
 	@scripts/demo-clean.sh
 
 lab:
-	@scripts/lab.sh up $(N)
+	@scripts/lab.sh $(if $(SERVERS),servers $(SERVERS),up $(N))
 
 lab-clean:
 	@scripts/lab.sh clean
 
 test-unit:
-	@scripts/test-unit.sh
+	@scripts/test.py unit
+
+check:
+	@scripts/packages.sh build run test
+	@scripts/test.py check
 
 test:
-	@scripts/test.sh
+	@scripts/packages.sh build run test
+	@scripts/test.py all
+
+test-asan:
+	@scripts/packages.sh build run test
+	@scripts/test.py asan
+
+fuzz:
+	@Fuzz/run.sh $(or $(FUZZ),30) $(TARGETS)
 
 test-vm:
 	@scripts/release.sh stellar sctl

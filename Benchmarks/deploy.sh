@@ -8,6 +8,7 @@ help_if_requested "$@"
 rounds=${1:-9}
 lab_setup 1
 server='echo $VERSION > /tmp/index.html; exec httpd -f -p 8080 -h /tmp'
+sctl=("$bin/sctl" --addr "unix://$work/lab/0/state/stellar.sock")
 timer=(/usr/bin/python3 "$root/Benchmarks/deploy_bench.py")
 
 # write_app NAME VERSION [FIELD]
@@ -27,7 +28,7 @@ END
 netns=${prefix}swarm
 docker=("$work/docker/usr/bin/docker" --config "$work/docker/config" --host "unix://$work/docker.sock")
 start_swarm() {
-    (cd "$work" && apt-get download docker.io) > "$work/dockerd.log" 2>&1 || return 1
+    (cd "$work" && within 120 apt-get download docker.io) > "$work/dockerd.log" 2>&1 || return 1
     dpkg -x "$work"/docker.io_*.deb "$work/docker"
     ip netns add "$netns"
     inside ip link set lo up
@@ -37,44 +38,48 @@ start_swarm() {
         --host "unix://$work/docker.sock" --containerd "$work/containerd.sock" --pidfile "$work/docker/pid" \
         --data-root "$work/docker/data" --exec-root "$work/docker/run"
     dockerd_pid=$pid
-    wait_for 60 dockerd "${docker[@]}" info
+    wait_for 60 dockerd within 10 "${docker[@]}" info
 }
 stop_swarm() {
     [ -n "${dockerd_pid-}" ] || return 0
-    "${docker[@]}" swarm leave --force > /dev/null 2>&1
-    kill "$dockerd_pid" && wait "$dockerd_pid"
+    within 30 "${docker[@]}" swarm leave --force > /dev/null 2>&1
+    kill "$dockerd_pid"
+    within 30 tail --pid "$dockerd_pid" -f /dev/null || kill -KILL "$dockerd_pid"
     awk -v w="$work/docker/" 'index($2, w) == 1 {print $2}' /proc/mounts | sort -r | xargs -r umount -l
     ip netns delete "$netns"
 }
 trap 'set +e; stop_swarm; lab_teardown' EXIT
 
+progress "downloading and starting Docker"
 has_swarm=true
 start_swarm || has_swarm=false
 if $has_swarm; then
     mkdir -p "$work/image"/{bin,tmp}
     cp /bin/busybox "$work/image/bin"
     for name in sh httpd; do ln -s busybox "$work/image/bin/$name"; done
-    tar -C "$work/image" -c . | quietly "${docker[@]}" import - server
-    quietly "${docker[@]}" swarm init --advertise-addr 127.0.0.1
+    tar -C "$work/image" -c . | quietly within 60 "${docker[@]}" import - server
+    quietly within 60 "${docker[@]}" swarm init --advertise-addr 127.0.0.1
+    progress "creating the Swarm service"
     # A host port, because Swarm's routing mesh needs IPVS, which not every kernel has.
-    quietly "${docker[@]}" service create --name web --no-resolve-image --env VERSION=first --stop-grace-period 1ms \
+    quietly within 60 "${docker[@]}" service create --name web --no-resolve-image --env VERSION=first --stop-grace-period 1ms \
         --publish mode=host,published=8080,target=8080 server sh -c "$server"
 fi
 
 endpoint='endpoints: [{service: http, host: web.test, port: 8080}]'
 write_app plain 0
 write_app web first "$endpoint"
-quietly on 0 deploy -f "$work/web.yaml"
+quietly within 60 "${sctl[@]}" deploy -f "$work/web.yaml"
 
 creates=() answers=() exits=() swarm_answers=() swarm_exits=()
 for ((round = 0; round <= rounds; round++)); do
+    progress "round $round of $rounds"
     start=$(now_ms)
-    quietly on 0 deploy -f "$work/plain.yaml"
+    quietly within 60 "${sctl[@]}" deploy -f "$work/plain.yaml"
     creates[round]=$(($(now_ms) - start))
-    quietly on 0 rm plain
+    quietly within 60 "${sctl[@]}" rm plain
 
     write_app web $round "$endpoint"
-    times=$(in_host 0 "${timer[@]}" 80 $round "$bin/sctl" --addr "unix://$work/lab/0/state/stellar.sock" deploy -f "$work/web.yaml")
+    times=$(in_host 0 "${timer[@]}" 80 $round "${sctl[@]}" deploy -f "$work/web.yaml")
     read -r 'answers[round]' 'exits[round]' <<< "$times"
 
     $has_swarm || continue

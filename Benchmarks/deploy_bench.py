@@ -14,6 +14,8 @@ if sys.argv[1:] == ["--help"]:
     print(__doc__)
     sys.exit()
 
+DEADLINE_SECONDS = 60
+
 port, version, *command = sys.argv[1:]
 
 
@@ -30,8 +32,8 @@ def page():
 
 def wait_for_version():
     while page() != version:
-        if time.monotonic() - start > 120:
-            sys.exit(f"version {version} did not answer within two minutes")
+        if time.monotonic() - start > DEADLINE_SECONDS:
+            sys.exit(f"version {version} did not answer within {DEADLINE_SECONDS} seconds")
         time.sleep(0.01)
     return time.monotonic()
 
@@ -39,7 +41,10 @@ def wait_for_version():
 with ThreadPoolExecutor() as pool:
     start = time.monotonic()
     answered = pool.submit(wait_for_version)
-    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    try:
+        result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=DEADLINE_SECONDS)
+    except subprocess.TimeoutExpired as error:
+        sys.exit(f"{error}\n{(error.stdout or b'').decode()}")
     exited = time.monotonic()
     if result.returncode != 0:
         sys.exit(result.stdout)

@@ -19,6 +19,16 @@ ratio() { awk -v a="$1" -v b="$2" 'BEGIN {printf "%.2f", a / b}'; }
 # shellcheck disable=SC2046,SC2086
 paired() { printf '%.2f' "$(median $(paste <(printf '%s\n' $1) <(printf '%s\n' $2) | awk '{print $1 / $2}'))"; }
 
+# within SECONDS PROGRAM...: runs a program, and stops it if it takes longer.
+within() {
+    local status=0
+    timeout --foreground --kill-after=5 "$@" || status=$?
+    case $status in 124 | 137) echo "bench: did not finish within $1 seconds: ${*:2}" >&2 ;; esac
+    return $status
+}
+
+progress() { echo "bench: $*" >&2; }
+
 # wait_for SECONDS WHAT COMMAND...: retries the command until it succeeds. On timeout, prints the end of $work/WHAT.log and exits.
 wait_for() {
     local end=$((SECONDS + $1)) what=$2
@@ -49,7 +59,8 @@ bench_setup() {
 lab_setup() {
     prepare
     prefix=bst$$
-    quietly swift build "${lean_build[@]}" --package-path "$root" --product stellar-lab || fail "cannot build stellar-lab"
+    progress "building and starting the lab"
+    quietly within 1800 "$root/scripts/build.sh" --product stellar-lab || fail "cannot build stellar-lab"
     trap lab_teardown EXIT
     STELLAR_PROGRAMS=$bin lab up --nodes "$1" > "$work/lab.log" 2>&1 || { cat "$work/lab.log" >&2; fail "the lab does not start"; }
 }
@@ -58,7 +69,7 @@ lab_teardown() {
     lab clean > /dev/null 2>&1 || true
     rm -rf "$work"
 }
-lab() { "$root/.build/debug/stellar-lab" "$@" --directory "$work/lab" --prefix "$prefix"; }
+lab() { within 600 "$root/.build/debug/stellar-lab" "$@" --directory "$work/lab" --prefix "$prefix"; }
 # on NODE ARGUMENT...: runs sctl against a lab node.
 on() { "$bin/sctl" --addr "unix://$work/lab/$1/state/stellar.sock" "${@:2}"; }
 # in_host NODE COMMAND...

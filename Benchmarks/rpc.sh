@@ -48,10 +48,12 @@ printf '\0\0\0\0\0' > "$work/body"
 # and the median and p99 latency in microseconds.
 load() {
     rm -f "$work/log"
-    h2load -c 8 -m "$2" -t 1 -n "$calls" --data="$work/body" -H 'content-type: application/grpc' -H 'te: trailers' \
-        --log-file="$work/log" "http://127.0.0.1:$1/bench.Bench/Empty" > "$work/out"
-    # h2load checks only the HTTP status, not the grpc-status trailer, so a gRPC error would show up only in the rates.
+    local call=(--data="$work/body" -H 'content-type: application/grpc' -H 'te: trailers' "http://127.0.0.1:$1/bench.Bench/Empty")
+    within 300 h2load -c 8 -m "$2" -t 1 -n "$calls" --log-file="$work/log" "${call[@]}" > "$work/out"
     grep -q "$calls succeeded, 0 failed" "$work/out" || { cat "$work/out" >&2; fail "calls failed"; }
+    # h2load cannot see grpc-status. A failed unary call has no message, so count the messages, and read one more call's status.
+    grep -qF "($((5 * calls))) data" "$work/out" || { cat "$work/out" >&2; fail "some calls returned no message"; }
+    has 'grpc-status: 0' nghttp --verbose --null-out --timeout=30 "${call[@]}" >&2 || fail "a call returned a gRPC error"
     echo "$(awk '/^finished in/ {print int($4)}' "$work/out")" \
         "$(cut -f 3 "$work/log" | sort -n | awk '{a[NR] = $1} END {print a[int(NR * 0.5)], a[int(NR * 0.99)]}')"
 }

@@ -1,51 +1,48 @@
 #!/usr/bin/env bash
-# run.sh [SECONDS [TARGET...]]: fuzzes each TARGET (default: all) for SECONDS (60). First replays the inputs that failed in
-# the past, from FailCases/TARGET. Saves new failing inputs there, and exits with status 1 if any input fails.
+# run.sh [SECONDS [TARGET...]]: fuzzes each TARGET (default: all) for SECONDS (30), one per core (`make fuzz`). Each starts from
+# Seeds/TARGET and from the inputs that failed in the past, in FailCases/TARGET. With 0 seconds, it only replays those. New
+# failing inputs are saved in FailCases.
 #
 # Set FUZZ_BIN to the path of a StellarFuzz binary to skip building it.
 set -euo pipefail
 source "$(dirname "$0")/../scripts/lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")"
-seconds=${1:-60}
+fail() { echo "fuzz: $*" >&2; exit 2; }
+export seconds=${1:-30}
+[[ $seconds =~ ^[0-9]+$ ]] || fail "expected a number of seconds, not '$seconds'"
 shift || true
-[ $# -gt 0 ] || set -- access appfile apprecords archive cni compose cron deframer dns files gateway headers host http2 interpolation keyring log lzw netlink packet protobuf proxy registry request response scenario secrets spec store stream tables text timeout \
-    timezone tls values volumes yaml
 
-# gold cannot link the coverage tables of the sanitizer; lld can.
 if [ -z "${FUZZ_BIN:-}" ]; then
-    build=(swift build --package-path . -Xswiftc -sanitize=fuzzer -Xswiftc -use-ld=lld)
-    quietly "${build[@]}"
-    FUZZ_BIN=$("${build[@]}" --show-bin-path 2> /dev/null)/StellarFuzz
+    ../scripts/packages.sh build unit
+    echo "fuzz: building, which takes several minutes the first time"
+    # gold cannot link the sanitizer's coverage tables. A cached build plan would miss new files in the parent package.
+    quietly ../scripts/build.sh --package-path Fuzz --disable-build-manifest-caching -Xswiftc -sanitize=fuzzer -Xswiftc -use-ld=lld
+    export FUZZ_BIN=$PWD/.build/debug/StellarFuzz
 fi
-bin=$FUZZ_BIN
+targets=$(env -u FUZZ_TARGET "$FUZZ_BIN")
+for target in "$@"; do grep -qxF "$target" <<< "$targets" || fail "unknown target '$target'; the targets are:" $targets; done
 # Otherwise the Swift runtime handles a crash signal before libFuzzer can save the input.
 export SWIFT_BACKTRACE=enable=no
 
 FUZZ_TLS=$(mktemp -d)
 export FUZZ_TLS
 trap 'rm -rf "$FUZZ_TLS"' EXIT
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=localhost \
-    -keyout "$FUZZ_TLS/c.key" -out "$FUZZ_TLS/c.pem" 2> /dev/null
+quietly openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -subj /CN=localhost \
+    -keyout "$FUZZ_TLS/c.key" -out "$FUZZ_TLS/c.pem"
 
-failed=0
-for target in "$@"; do
-    export FUZZ_TARGET=$target
-    mkdir -p ".corpus/$target" "FailCases/$target"
-    cases=$(find "FailCases/$target" -type f ! -name .gitkeep)
-    if [ -n "$cases" ] && ! "$bin" $cases > ".corpus/$target.log" 2>&1; then
-        echo "$target: an input of Fuzz/FailCases/$target fails again; see Fuzz/.corpus/$target.log"
-        failed=1
-        continue
+fuzz() {
+    local log=.corpus/$1.log inputs=(".corpus/$1" "FailCases/$1") limit=-max_total_time=$seconds
+    mkdir -p "${inputs[@]}"
+    [ ! -d "Seeds/$1" ] || inputs+=("Seeds/$1")
+    [ "$seconds" -gt 0 ] || limit=-runs=0
+    if FUZZ_TARGET=$1 timeout --foreground --kill-after=10 $((seconds + 600)) "$FUZZ_BIN" "$limit" -max_len=4096 -timeout=10 \
+        -rss_limit_mb=1024 -artifact_prefix="FailCases/$1/" "${inputs[@]}" > "$log" 2>&1; then
+        echo "ok    fuzz: $1: $(sed -n 's/^Done //p' "$log")"
+    else
+        echo "FAIL  fuzz: $1: see Fuzz/$log, and the input in Fuzz/FailCases/$1"
+        return 1
     fi
-    if [ "$seconds" -gt 0 ]; then
-        if ! "$bin" -max_total_time="$seconds" -max_len=4096 -timeout=10 -rss_limit_mb=1024 -artifact_prefix="FailCases/$target/" \
-            ".corpus/$target" $([ -d "Seeds/$target" ] && echo "Seeds/$target") > ".corpus/$target.log" 2>&1; then
-            echo "$target: an input fails; it is in Fuzz/FailCases/$target; see Fuzz/.corpus/$target.log"
-            failed=1
-            continue
-        fi
-    fi
-    echo "$target: $(grep -E '^Done' ".corpus/$target.log" | tail -1)"
-done
-exit $failed
+}
+export -f fuzz
+xargs -n 1 -P "$(nproc)" bash -c 'fuzz "$1"' - <<< "${*:-$targets}" || exit 1

@@ -43,7 +43,7 @@ get_programs() {
     scripts/swift-version.sh
     # A debug build compiles faster than a release build, and `make test` reuses it.
     local product
-    for product in stellar sctl stellar-log; do swift build "${lean_build[@]}" --product $product 8>&-; done
+    for product in stellar sctl stellar-log; do scripts/build.sh --product $product 8>&-; done
 }
 
 prepare_directories() {

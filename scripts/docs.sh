@@ -25,11 +25,8 @@ docc=$(dirname "$(swiftc -print-target-info | sed -n 's/.*"runtimeResourcePath":
 echo "documentation: $out/StellarCore.doccarchive"
 
 # StellarAPI has dependencies, so use the modules from the debug build.
-[ -e .build/debug/Modules/StellarAPI.swiftmodule ] || quietly swift build "${lean_build[@]}" --target StellarAPI
-maps=()
-for map in $(find Sources .build/checkouts -name module.modulemap -path '*Sources/*') .build/debug/*.build/module.modulemap; do
-    [ ! -e "$map" ] || maps+=(-Xcc "-fmodule-map-file=$PWD/$map")
-done
+[ -e .build/debug/Modules/StellarAPI.swiftmodule ] || quietly scripts/build.sh --target StellarAPI
+mapfile -t maps < <(module_map_flags)
 mkdir -p "$out/api"
 target=$(swiftc -print-target-info | sed -n 's/.*"triple": "\(.*\)".*/\1/p' | head -n 1)
 extract=$(dirname "$docc")/swift-symbolgraph-extract

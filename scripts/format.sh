@@ -5,14 +5,7 @@ set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/.."
-files() {
-    git ls-files --cached --others --exclude-standard -z '*.swift' | while IFS= read -r -d '' file; do
-        case $file in
-            */Generated/*) ;;
-            *) [ ! -f "$file" ] || printf '%s\0' "$file" ;;
-        esac
-    done
-}
+files() { project_files '*.swift' | grep -v /Generated/ | tr '\n' '\0'; }
 if [ "${1:-}" = --lint ]; then
     files | xargs -0 swift format lint --strict --parallel
 else

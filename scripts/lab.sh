@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # lab.sh up [NODES]: builds debug binaries and starts a multi-node cluster on this machine, for manual testing with
 # sctl (`make lab N=3`). Removes an earlier lab first.
-# lab.sh clean: removes the lab, whatever state it is in (`make lab-clean`).
+# lab.sh servers COUNT: builds a release, and starts bare servers and a laptop with sctl (`make lab SERVERS=2`). See servers.sh.
+# lab.sh clean: removes both labs, whatever state they are in (`make lab-clean`).
 #
 # LAB_FLAGS: extra flags for every `stellar server`
 # LAB_CONTAINERD: each (one containerd per host, the default), shared or none
-# STELLAR_PROGRAMS: a directory with stellar and sctl, to use instead of the debug build
+# STELLAR_PROGRAMS: a directory with stellar and sctl, to use instead of building them
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -26,16 +27,34 @@ case ${1:-} in
         scripts/swift-version.sh
         for product in stellar sctl stellar-log stellar-lab; do
             [ "$product" = stellar-lab ] || [ -z "${STELLAR_PROGRAMS:-}" ] || continue
-            swift build "${lean_build[@]}" --product "$product" 8>&-
+            scripts/build.sh --product "$product" 8>&-
         done
         # shellcheck disable=SC2086
         .build/debug/stellar-lab up --nodes "${2:-3}" --containerd "${LAB_CONTAINERD:-each}" ${LAB_FLAGS:-} 8>&-
         printf '\nmake lab-clean removes the lab.\n'
         ;;
+    servers)
+        [ -n "${STELLAR_PROGRAMS:-}" ] || scripts/release.sh stellar sctl 8>&-
+        scripts/servers.sh up "${2:-2}" 8>&-
+        work=$(scripts/servers.sh run pwd)
+        quietly scripts/package.sh "${STELLAR_PROGRAMS:-bin}" "$work/dist"
+        quietly scripts/servers.sh run apt-get install -y --no-install-recommends "$work"/dist/*.deb buildah < /dev/null
+        cat << END
+
+The servers are running, without Stellar. To set up the first one:
+
+    scripts/servers.sh run            # opens a shell on the laptop
+    sctl cluster init root@server1
+
+The laptop shares $work with this machine, so put your projects there.
+For the network and its faults, see scripts/servers.sh --help. make lab-clean removes the lab.
+END
+        ;;
     clean)
-        [ -x .build/debug/stellar-lab ] || swift build "${lean_build[@]}" --product stellar-lab 8>&-
-        .build/debug/stellar-lab clean 8>&-
+        scripts/servers.sh down
+        [ -x .build/debug/stellar-lab ] || [ ! -e /var/lib/stellar-lab ] || scripts/build.sh --product stellar-lab 8>&-
+        [ ! -x .build/debug/stellar-lab ] || .build/debug/stellar-lab clean 8>&-
         rm -f /run/stellar-lab.lock
         ;;
-    *) fail "usage: scripts/lab.sh up [NODES] | clean" ;;
+    *) fail "usage: scripts/lab.sh up [NODES] | servers COUNT | clean" ;;
 esac

@@ -2,8 +2,6 @@
 
 # Treat compiler warnings as errors (see Package.swift).
 export STELLAR_STRICT=1
-# Debug build flags for all scripts. Backtraces have symbol names even without debug information.
-lean_build=(-debug-info-format none)
 
 # help_if_requested "$@": if any argument before `--` is -h or --help, prints the calling script's header comment and exits
 # with status 0. Call it first, before the script changes directory.
@@ -22,6 +20,47 @@ quietly() {
     output=$("$@" 2>&1) || status=$?
     [ $status = 0 ] || printf '%s\n' "$output" >&2
     return $status
+}
+
+# project_files PATTERN...: lists the matching files in the working tree, including those that git does not track yet.
+project_files() {
+    local file
+    git ls-files --cached --others --exclude-standard "$@" | while IFS= read -r file; do [ ! -f "$file" ] || echo "$file"; done
+}
+
+# Prints the compiler flags that locate the C modules of the debug build, one per line.
+module_map_flags() {
+    local map
+    for map in $(find Sources .build/checkouts/ -name module.modulemap -path '*Sources/*') .build/debug/*.build/module.modulemap; do
+        [ ! -e "$map" ] || printf '%s\n' -Xcc "-fmodule-map-file=$(realpath "$map")"
+    done
+}
+
+# Prints the URL of the Debian mirror that apt is configured with. It also works before the first `apt-get update`.
+debian_mirror() {
+    apt-get indextargets --no-release-info --format '$(REPO_URI)' 'Identifier: Packages' | grep -E '/debian/?$' | sed -n 1p
+}
+
+# has TEXT COMMAND...: checks that the command succeeds and prints TEXT.
+has() {
+    local output
+    output=$("${@:2}" 2>&1) && [[ $output == *"$1"* ]] || { printf 'expected "%s" from %s:\n%s\n' "$1" "${*:2}" "$output"; return 1; }
+}
+
+# refused TEXT COMMAND...: checks that the command fails and prints TEXT.
+refused() {
+    local output
+    ! output=$("${@:2}" 2>&1) && [[ $output == *"$1"* ]] ||
+        { printf 'expected a failure with "%s" from %s:\n%s\n' "$1" "${*:2}" "$output"; return 1; }
+}
+
+# eventually COMMAND...: retries the command for up to five minutes. If it never succeeds, this prints its last output.
+eventually() {
+    local end=$((SECONDS + 300)) output
+    until output=$("$@" 2>&1); do
+        [ $SECONDS -lt $end ] || { printf 'timed out: %s\n%s\n' "$*" "$output"; return 1; }
+        sleep 0.5
+    done
 }
 
 # check WHAT COMMAND...: runs one test. If it fails, this prints its output and increments `failures`.

@@ -1,19 +1,26 @@
 #!/usr/bin/env bash
-# make-image.sh HOST:PORT/NAME[:TAG]: builds a container image from this machine's redis-server and pushes it to a registry.
+# make-image.sh HOST:PORT/NAME[:TAG] [redis|nginx]: builds an image from this machine's Redis (the default) or nginx, and
+# pushes it to a registry.
 #
 #   scripts/make-image.sh 127.0.0.1:5000/redis:latest
 #
 # The image contains the binary, its libraries, a busybox shell and users. It needs no internet and no other image.
-# Needs redis-server, busybox-static, tar, gzip, sha256sum and curl. A registry on loopback is reached without TLS, any other
+# Needs the server, busybox-static, tar, gzip, sha256sum and curl. A registry on loopback is reached without TLS, any other
 # with TLS. REGISTRY_USER="name:password" sends credentials.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 
 fail() { echo "make-image: $*" >&2; exit 1; }
-usage="usage: scripts/make-image.sh HOST:PORT/NAME[:TAG]   (for example 127.0.0.1:5000/redis:latest)"
+usage="usage: scripts/make-image.sh HOST:PORT/NAME[:TAG] [redis|nginx]   (for example 127.0.0.1:5000/redis:latest)"
 
-[ $# = 1 ] || fail "$usage"
+[ $# = 1 ] || [ $# = 2 ] || fail "$usage"
+software=${2:-redis}
+case $software in
+    redis) programs=(redis-server redis-cli) ;;
+    nginx) programs=(nginx) ;;
+    *) fail "$usage" ;;
+esac
 case $1 in
     */*) ;;
     *) fail "'$1' has no registry; $usage" ;;
@@ -25,8 +32,8 @@ case $registry in
     *) url=https://$registry ;;
 esac
 
-for program in redis-server busybox tar gzip sha256sum curl ldd; do
-    command -v "$program" > /dev/null || fail "cannot find $program; run: apt install redis-server busybox-static curl"
+for program in "${programs[@]}" busybox tar gzip sha256sum curl ldd; do
+    command -v "$program" > /dev/null || fail "cannot find $program; run: apt install ${programs[0]} busybox-static curl"
 done
 busybox=$(command -v busybox)
 if ldd "$busybox" > /dev/null 2>&1; then fail "$busybox is not static; run: apt install busybox-static"; fi
@@ -43,28 +50,38 @@ mkdir -p "$root"/{bin,etc,lib,usr,tmp,data,root,var/run}
 chmod 1777 "$root/tmp"
 
 # Copy the binary and its shared libraries to the paths that the loader expects. ldd omits libnss_*, which load at run time.
-redis=$(readlink -f "$(command -v redis-server)")
-install -D -m 755 "$redis" "$root/usr/bin/redis-server"
-cli=$(command -v redis-cli || true)
-[ -z "$cli" ] || install -D -m 755 "$(readlink -f "$cli")" "$root/usr/bin/redis-cli"
-libraries=$({ ldd "$redis"; [ -z "$cli" ] || ldd "$cli"; } | grep -oE '/[^ ]+\.so[^ ]*' | sort -u)
-[ -n "$libraries" ] || fail "ldd lists no libraries of $redis"
-libc=$(echo "$libraries" | grep -m1 '/libc\.so') || fail "$redis is not linked with glibc"
+server=$(command -v "${programs[0]}")
+for program in "${programs[@]}"; do install -D -m 755 "$(command -v "$program")" "$root/usr/bin/$program"; done
+libraries=$(ldd "$root"/usr/bin/* | grep -v ':$' | grep -oE '/[^ ]+\.so[^ ]*' | sort -u)
+libc=$(grep -m1 '/libc\.so' <<< "$libraries") || fail "$server is not linked with glibc"
 for library in $libraries "$(dirname "$libc")"/libnss_{files,dns}.so.2 "$(dirname "$libc")/libresolv.so.2"; do
     [ ! -e "$library" ] || install -D -m 755 "$(readlink -f "$library")" "$root$library"
 done
 
 # Debian's Redis accepts remote clients only with --protected-mode no, while the official image always does. This wrapper adds
 # the flag, so that an app whose command is just "redis-server" behaves as it would with the official image.
-mkdir -p "$root/usr/local/bin"
-cat > "$root/usr/local/bin/redis-server" <<'SH'
+configure_redis() {
+    version=$(redis-server --version | grep -oE 'v=[^ ]+' | cut -d= -f2)
+    settings='"Cmd":["redis-server"],"WorkingDir":"/data","ExposedPorts":{"6379/tcp":{}}'
+    install -D -m 755 /dev/stdin "$root/usr/local/bin/redis-server" <<'SH'
 #!/bin/sh
 case "${1:-}" in
     "" | -*) exec /usr/bin/redis-server --protected-mode no "$@" ;;
     *) exec /usr/bin/redis-server "$@" --protected-mode no ;;
 esac
 SH
-chmod 755 "$root/usr/local/bin/redis-server"
+}
+
+# Like the official image, this one serves /usr/share/nginx/html.
+configure_nginx() {
+    version=$(nginx -v 2>&1 | cut -d/ -f2)
+    settings='"Cmd":["nginx","-g","daemon off;"],"StopSignal":"SIGQUIT","ExposedPorts":{"80/tcp":{}}'
+    mkdir -p "$root"/{etc/nginx,run,var/lib/nginx}
+    install -D -m 644 -t "$root/usr/share/nginx/html" /usr/share/nginx/html/index.html
+    echo 'error_log stderr; events {} http { access_log /dev/stdout; server { root /usr/share/nginx/html; } }' \
+        > "$root/etc/nginx/nginx.conf"
+}
+"configure_$software"
 
 install -m 755 "$busybox" "$root/bin/busybox"
 "$busybox" --list | grep -vx busybox | while read -r tool; do ln -s busybox "$root/bin/$tool"; done
@@ -85,11 +102,10 @@ case $(uname -m) in
     armv7*) arch=arm ;;
     *) arch=$(uname -m) ;;
 esac
-version=$(redis-server --version | grep -oE 'v=[^ ]+' | cut -d= -f2)
 cat > "$work/config" <<JSON
-{"created":"$(date -u -r "$redis" +%Y-%m-%dT%H:%M:%SZ)","os":"linux","architecture":"$arch",
-"config":{"Env":["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin","REDIS_VERSION=$version"],
-"Cmd":["redis-server"],"WorkingDir":"/data","ExposedPorts":{"6379/tcp":{}}},
+{"created":"$(date -u -r "$server" +%Y-%m-%dT%H:%M:%SZ)","os":"linux","architecture":"$arch",
+"config":{"Env":["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin","${software^^}_VERSION=$version"],
+$settings},
 "rootfs":{"type":"layers","diff_ids":["$diff_id"]}}
 JSON
 
@@ -119,4 +135,4 @@ cat > "$work/manifest" <<JSON
 JSON
 "${curl[@]}" --upload-file "$work/manifest" --header "Content-Type: $type.manifest.v1+json" \
     "$url/v2/$name/manifests/$tag" || fail "registry $registry does not accept the manifest of $name:$tag"
-echo "pushed $registry/$name:$tag ($(digest "$work/manifest"), redis $version, $(size "$layer") bytes)"
+echo "pushed $registry/$name:$tag ($(digest "$work/manifest"), $software $version, $(size "$layer") bytes)"

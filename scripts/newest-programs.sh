@@ -19,9 +19,7 @@ cache=$PWD/.build/newest
 packages=(caddy containerd containernetworking-plugins docker-compose)
 
 command -v apt-get > /dev/null || fail "cannot download the packages: this machine has no apt-get"
-# Reads the configured sources, so it also works before the first `apt-get update`.
-mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' 'Identifier: Packages' | grep -E '/debian/?$' | sed -n 1p) ||
-    fail "cannot download the packages: apt's sources have no Debian mirror"
+mirror=$(debian_mirror) || fail "cannot download the packages: apt's sources have no Debian mirror"
 
 mkdir -p "$cache"/{lists/partial,archives/partial,empty,packages}
 : > "$cache/status"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# packages.sh SET...: installs the missing Debian packages in each SET (build, unit, run, demo, package, test, vm, bench).
+# packages.sh SET...: installs the missing Debian packages in each SET (build, unit, run, demo, package, servers, test, vm, bench).
 #
 # Does not run apt if everything is already installed. The packages' services (such as Redis, the registry and Serf) are not
 # started or enabled, because the demo and the tests start their own instances.
@@ -16,12 +16,13 @@ unit="curl iproute2 openssl procps python3 rsync tzdata zstd"
 run="ca-certificates containerd containernetworking-plugins iproute2 iptables libyaml-0-2 procps rsync runc tini tzdata zstd"
 demo="busybox-static caddy curl dnsutils docker-registry nftables redis-server redis-tools"
 package="binutils dpkg-dev python3"
-test="$demo $package buildah chromium chromium-driver e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq ldnsutils libnss3-tools lintian musl-tools
+servers="$demo apt-utils dnsmasq-base iproute2 jq mmdebstrap nginx openssh-client openssl pebble procps python3 runc"
+test="$servers $package buildah chromium chromium-driver e2fsprogs fish golang-github-hashicorp-memberlist-dev golang-go golang-golang-x-net-dev gunicorn jq ldnsutils libnss3-tools lintian musl-tools
     libprotobuf-dev protobuf-compiler protobuf-compiler-grpc nghttp2-client nginx openssh-client openssh-server openssl pebble postgresql prometheus python3 python3-croniter python3-flask python3-grpcio python3-grpc-tools python3-jsonschema python3-pip python3-pkg-resources python3-protobuf python3-psycopg2 serf sqlite3 systemd
     wireguard-go wireguard-tools zsh zstd"
 vm="apt-utils buildah busybox-static curl e2fsprogs mmdebstrap nftables openssh-client openssl python3 qemu-system-x86 qemu-utils
     redis-server redis-tools"
-bench="$test dnsmasq-base dnsperf iperf3 skopeo unbound wrk"
+bench="$test dnsperf iperf3 skopeo unbound wrk"
 # Packages that Debian starts as services.
 services="caddy docker-registry nginx postgresql prometheus redis-server serf unbound"
 
@@ -37,9 +38,10 @@ for set in "$@"; do
         demo) wanted+=" $demo" ;;
         test) wanted+=" $test" ;;
         package) wanted+=" $package" ;;
+        servers) wanted+=" $servers" ;;
         vm) wanted+=" $vm" ;;
         bench) wanted+=" $bench" ;;
-        *) fail "unknown set '$set'; the sets are build, unit, run, demo, package, test, vm and bench" ;;
+        *) fail "unknown set '$set'; the sets are build, unit, run, demo, package, servers, test, vm and bench" ;;
     esac
 done
 

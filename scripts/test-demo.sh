@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# test-demo.sh [DIRECTORY]: tests the demo with the binaries in DIRECTORY (.build/debug). Checks its output, runs it
+# test-demo.sh [DIRECTORY]: tests the demo with the binaries in DIRECTORY (bin). Checks its output, runs it
 # again, kills its daemon, cleans up, and checks that the host is unchanged.
 # Uses separate network, PID and mount namespaces, so it does not affect a demo or daemon on this machine.
 set -euo pipefail
@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "test-demo: needs root; run: sudo scripts/test-demo.sh" >&2; exit 1; }
 
 if [ "${1:-}" != --inside ]; then
-    export STELLAR_DEMO_NAME=stellar-demo-test-$$ STELLAR_DEMO_BIN=${1:-.build/debug}
+    export STELLAR_DEMO_NAME=stellar-demo-test-$$ STELLAR_DEMO_BIN=${1:-bin}
     # An interrupted run leaves this directory behind. Its processes and mounts go away with the namespaces.
     trap 'rm -rf "/var/lib/$STELLAR_DEMO_NAME"' EXIT
     unshare --net --mount --propagation private --pid --fork --kill-child --mount-proc "$0" --inside
@@ -76,6 +76,7 @@ check "gets the value from redis" shows first "^hello from $(hostname)\$"
 check "gets a page by HTTPS" shows first "^Hello from hello\\.web\\.[01]\$"
 check "says how to go on" shows first 'make demo-clean'
 task > "$work/task"
+check "runs the container" shows task RUNNING
 check "runs again" demo second
 check "is the same container" same "$work/task" <(task)
 kill -KILL "$(daemon)"

@@ -29,10 +29,11 @@ for document in Sources/StellarCore/StellarCore.docc/*.md README.md; do
         fi
     done <<< "$blocks"
 done
+[ $failed = 0 ] || exit 1
 
 # Use a separate build directory, because two packages cannot share one.
 build=.build-embedding
-swift build "${lean_build[@]}" --package-path Examples/Embedding --scratch-path $build
+scripts/build.sh --package-path Examples/Embedding --scratch-path $build
 
 # expect NAME STATUS EXPECTED PROGRAM ARGUMENT...: runs an example program, and checks its exit status and its combined
 # stdout and stderr.

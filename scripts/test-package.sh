@@ -1,27 +1,19 @@
 #!/usr/bin/env bash
-# test-package.sh [BINARIES]: packages the binaries in BINARIES (default: .build/debug), checks the package with lintian, and
+# test-package.sh [BINARIES]: packages the binaries in BINARIES (default: bin), checks the package with lintian, and
 # installs and removes it in a copy-on-write view of this machine.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/.."
-bin=${1:-.build/debug}
+bin=${1:-bin}
 if [ "${2:-}" != --inside ]; then exec unshare --mount --net --propagation private "$0" "$bin" --inside; fi
 
 work=$(mktemp -d)
 trap 'umount --lazy "$work"; rmdir "$work"' EXIT
 mount -t tmpfs tmpfs "$work"
-mkdir "$work"/{bin,changes,scratch,root}
+mkdir "$work"/{changes,scratch,root}
 failures=0
 
-# Unlike a release build, a debug build has a library search path for the Swift libraries, which lintian would report.
-lintian=(lintian --fail-on error,warning)
-if [ -e "$bin/stellar-log" ]; then
-    for program in stellar sctl stellar-log; do strip -o "$work/bin/$program" "$bin/$program"; done
-    scripts/bundle.sh "$work/bin/stellar" "$work/bin/stellar-log" "$work/bin/stellar"
-    bin=$work/bin
-    lintian+=(--suppress-tags custom-library-search-path)
-fi
 scripts/package.sh "$bin" "$work/dist" > /dev/null
 deb=$(echo "$work"/dist/*.deb)
 
@@ -34,10 +26,12 @@ inside() { chroot "$work/root" env PATH=/usr/sbin:/usr/bin:/sbin:/bin sh -ec "$1
 inside 'rm -rf /var/lib/stellar /etc/stellar.json /etc/systemd/system/*/stellar.service'
 
 check "has valid checksums" sh -c "cd $work/dist && sha256sum --check SHA256SUMS"
-check "passes lintian" "${lintian[@]}" "$deb"
+check "passes lintian" lintian --fail-on error,warning "$deb"
 check "has a tarball with a checksum for the binary" \
     sh -c "tar -xzf $work/dist/*.tar.gz -C $work && cd $work/stellar-*/bin && sha256sum --check stellar.sha256"
 check "installs" inside 'dpkg --install /run/stellar.deb'
+commit=${STELLAR_COMMIT:-$(scripts/commit.sh)}
+[ -z "$commit" ] || check "reports its commit" has "($commit)" inside 'stellar --version'
 check "has a valid unit and configuration" \
     inside 'systemd-analyze verify stellar.service; stellar health | grep "the daemon is not running"'
 check "documents subcommands" inside 'zgrep -q "SCTL NODE ADD" /usr/share/man/man1/sctl.1.gz'

@@ -5,6 +5,8 @@ set -uo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 cd "$(dirname "$0")/.."
+# Run the last command of each pipeline in this shell, so that `breach` can set `bad`.
+shopt -s lastpipe
 bad=0
 breach() { # breach RULE < lines
     local lines
@@ -14,10 +16,14 @@ breach() { # breach RULE < lines
     bad=1
 }
 
-mapfile -t sources < <(git ls-files 'Sources/*.swift' | grep -v /Generated/)
-mapfile -t swift < <(git ls-files '*.swift' | grep -v /Generated/)
+mapfile -t sources < <(project_files 'Sources/*.swift' | grep -v /Generated/)
+mapfile -t swift < <(project_files '*.swift' | grep -v /Generated/)
+[ ${#sources[@]} -gt 0 ] || { echo "tidy: found no source files; run this in a git checkout" >&2; exit 1; }
 
-grep -nE '^(public |package |internal |@preconcurrency |@_exported )*import Foundation$' "${swift[@]}" |
+# imports MODULE-REGEX FILE...: prints the matching imports, with any attributes or access level, and of any declaration.
+imports() { grep -HnE "^ *(@[A-Za-z_()]+ |[a-z]+ )*import ([a-z]+ )?($1)(\.[A-Za-z_.]+)? *(//.*)?\$" "${@:2}"; }
+
+imports 'Foundation(Networking|XML|Internationalization)?' "${swift[@]}" | grep -v '^Sources/StellarPlatform/.*// why:' |
     breach 'full Foundation puts 46 MB of ICU into the binary; import FoundationEssentials'
 grep -nE 'try!|fatalError\(|preconditionFailure\(|nonisolated\(unsafe\)|@unchecked Sendable|[^a-z]as! ' "${sources[@]}" |
     grep -v '// why:' | breach 'justify each trap or unchecked construct on the same line ("// why: …")'
@@ -26,30 +32,26 @@ grep -nE '(contents\(atPath|Data\(contentsOf|contentsOfFile).*"/(proc|sys)/' "${
     breach 'FoundationEssentials reads only 4 KiB of /proc and /sys files; use ProcFile from StellarSystem'
 grep -rnE '\.(split\(separator: |contains\()"/"\)' Sources/StellarCore/AppFile Sources/Stellar{Agent,Daemon,Net,Runtime,State} |
     breach 'a combining mark hides a slash from these; use pathParts or hasSlash of StellarCore'
-mapfile -t tests < <(git ls-files 'Tests/*.swift')
+mapfile -t tests < <(project_files 'Tests/*.swift')
 grep -nE '\.now - [a-z]+ <|within: \.(milliseconds\([0-9]+|seconds\([0-2]?[0-9])\)|timeLimit\(\.minutes\([1-4]\)\)' "${tests[@]}" |
     breach 'tests must not depend on machine speed (Docs/Internals/Testing.md); use the default timeout, or a long one'
 wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines"}' |
     breach 'no source file over 700 lines'
 
 # StellarCore is for embedders and does no I/O. The imports of the other targets are checked below.
-imports() { # imports TARGET MODULES-REGEX
-    grep -nE "^(public |package |internal |private |@testable |@preconcurrency )*import ($2)\$" -r "Sources/$1" --include='*.swift'
-}
-imports StellarCore '[A-Z][A-Za-z]*' | grep -vE 'import (FoundationEssentials|Glibc|Musl)$' |
+imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import (FoundationEssentials|Glibc|Musl)$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'
-imports StellarCore 'Dispatch' | breach 'StellarCore does no I/O'
 
-git ls-files 'Sources/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
+project_files 'Sources/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
     grep -v 'func node(_ view: NodeView)' | breach 'do not special-case the local node in Apps; use AppNode'
 
 # Some directories import StellarRPC for its streams, its client or its certificates.
 edge='/(API|Access|Cluster|Startup|Errors)/|/RemoteNode.swift'
-mapfile -t domain < <(git ls-files 'Sources/StellarDaemon/*.swift' | grep -vE "$edge")
+mapfile -t domain < <(project_files 'Sources/StellarDaemon/*.swift' | grep -vE "$edge")
 grep -nE '\bRPCError\b' "${domain[@]}" |
     breach 'throw a DaemonError here; only API, Access, Cluster, Startup and RemoteNode may use RPCError'
-printf '%s\n' "${domain[@]}" | grep -vE '/(Replicas|Volumes|Images|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
-    xargs grep -nE '^import StellarRPC$' | breach 'this part of the daemon must not import StellarRPC'
+imports StellarRPC "${domain[@]}" | grep -vE '/(Replicas|Volumes|Images|Proxy|Doctor|Configuration)/|/HostProbes.swift' |
+    breach 'this part of the daemon must not import StellarRPC'
 
 # A small Swift program checks the rules that need a parser. Rebuild it if its sources have changed.
 tool=.build/tidy
@@ -57,6 +59,6 @@ if [ ! -x "$tool" ] || [ -n "$(find scripts/tidy -newer "$tool" -name '*.swift')
     mkdir -p .build
     swiftc -O -swift-version 6 scripts/tidy/*.swift -o "$tool" || exit 1
 fi
-git ls-files '*.swift' | "$tool" "$@" || bad=1
+project_files '*.swift' | "$tool" "$@" || bad=1
 
 exit $bad

@@ -6,9 +6,8 @@
 #   cut N, boot N    cuts the power to machine N, or turns it on again and waits for ssh
 #   down             removes the machines and their network, but keeps the disk image
 #
-# Both machines accept the laptop's SSH key for root, alice (sudo password: secret) and bob (no sudo). They have no internet:
-# apt installs from a directory in the image. VM_DIR holds the files (/var/tmp/stellar-vm), and VM_ACCEL overrides QEMU's
-# accelerator (kvm if the processor supports it, otherwise tcg).
+# See `server-image.sh --help` for the users and packages. VM_DIR holds the files (/var/tmp/stellar-vm), and VM_ACCEL overrides
+# QEMU's accelerator (kvm if the processor supports it, otherwise tcg).
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -19,17 +18,9 @@ in_network=(nsenter "--net=/run/netns/$network")
 
 fail() { echo "vm: $*" >&2; exit 1; }
 
-# Runs as mmdebstrap's hook, with the new system in the directory $1.
+# Adds the disk, network and SSH settings to the new system in the directory $1.
 customize() {
-    local root=$1 user number
-    local available=(apparmor caddy ca-certificates containerd containernetworking-plugins docker-cli docker.io iptables
-        iputils-ping libcurl4t64 libnghttp2-14 libsqlite3-0 libyaml-0-2 rsync runc tini tzdata ufw wireguard-tools zstd)
-    mkdir -p "$root/srv/packages/partial"
-    APT_CONFIG=$MMDEBSTRAP_APT_CONFIG apt-get install --yes --download-only --no-install-recommends \
-        -o "Dir::Cache::archives=$root/srv/packages" -o APT::Sandbox::User=root "${available[@]}"
-    (cd "$root/srv/packages" && apt-ftparchive packages . > Packages)
-    rm -rf "$root"/etc/apt/sources.list.d/* "$root/etc/hostname"
-    echo 'deb [trusted=yes] file:/srv/packages ./' > "$root/etc/apt/sources.list"
+    local root=$1 number
     echo '/dev/vda / ext4 defaults 0 1' > "$root/etc/fstab"
     for number in 1 2; do
         printf '[Match]\nMACAddress=52:54:00:00:00:1%s\n[Network]\nAddress=10.78.0.1%s/24\nGateway=10.78.0.1\n' \
@@ -37,13 +28,8 @@ customize() {
     done
     printf '127.0.0.1 localhost\n127.0.1.1 vm1 vm2\n' > "$root/etc/hosts"
     echo 'nameserver 10.78.0.1' > "$root/etc/resolv.conf"
-    for user in alice bob; do chroot "$root" useradd --create-home --password '*' $user; done
-    chroot "$root" usermod --groups sudo --password "$(openssl passwd -6 secret)" alice
-    install -m 644 "$VM_KEY" "$root/etc/ssh/laptop.pub"
-    echo 'AuthorizedKeysFile /etc/ssh/laptop.pub' > "$root/etc/ssh/sshd_config.d/laptop.conf"
-    chroot "$root" systemctl enable systemd-networkd
-    chroot "$root" systemctl mask apt-daily.timer apt-daily-upgrade.timer e2scrub_reap.service
-    mkdir -p "$root/var/log/journal"
+    install -m 644 "$dir/key.pub" "$root/etc/ssh/laptop.pub"
+    quietly chroot "$root" systemctl enable systemd-networkd
 }
 
 build_image() {
@@ -52,11 +38,8 @@ build_image() {
     rm -rf "$dir/root"
     mkdir -p "$dir"
     [ -e "$dir/key" ] || ssh-keygen -q -t ed25519 -N '' -f "$dir/key"
-    local mirror
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | head -n 1)
-    VM_KEY=$dir/key.pub quietly unshare --mount mmdebstrap --mode=root --variant=minbase --dpkgopt=force-unsafe-io \
-        --include=apparmor,dbus,iproute2,linux-image-cloud-amd64,openssh-server,procps,sudo,systemd-sysv,udev \
-        --customize-hook="$(realpath "$0") customize \"\$1\"" trixie "$dir/root" "$mirror"
+    "$(dirname "$0")/server-image.sh" trixie "$dir/root" --variant=minbase --include=apparmor,linux-image-cloud-amd64,udev
+    customize "$dir/root"
     rm -f "$dir/root/etc/dpkg/dpkg.cfg.d/99mmdebstrap"
     cp "$dir"/root/boot/vmlinuz-* "$dir/kernel"
     cp "$dir"/root/boot/initrd.img-* "$dir/initrd"
@@ -152,6 +135,5 @@ case $command in
     cut) cut_power "$1" ;;
     boot) power_on "$1" && wait_for_ssh "$1" ;;
     down) down ;;
-    customize) customize "$1" ;;
     *) fail "unknown command '$command'; see scripts/vm.sh --help" ;;
 esac

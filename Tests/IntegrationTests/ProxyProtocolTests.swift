@@ -149,7 +149,7 @@ struct ProxyProtocolTests {
         try await StellarCluster.with(1, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let node = cluster.nodes[0]
-            try await ChildProcess.check("cp", ["stellar", "stellar-log"].map(BuiltProduct.path) + [node.directory])
+            try await BuiltProduct.installDaemon(in: node.directory)
             node.usePrograms(in: node.directory)
             try await cluster.form()
             try await create("web", image, [Self.endpoint("web.test")], replicas: 1, on: node)
@@ -168,8 +168,7 @@ struct ProxyProtocolTests {
         try await StellarCluster.with(3, containerd: .shared) { cluster in
             let image = try await cluster.push("webapp", WebApp.image())
             let (first, late) = (cluster.nodes[0], cluster.nodes[2])
-            let programs = ["stellar", "stellar-log"].map(BuiltProduct.path)
-            try await ChildProcess.check("cp", programs + [first.directory])
+            try await BuiltProduct.installDaemon(in: first.directory)
             for node in cluster.nodes { node.usePrograms(in: first.directory) }
             try await cluster.form(["--insecure"])
             try await cluster.haveRoutes()
@@ -204,7 +203,8 @@ struct ProxyProtocolTests {
                     ["-af", "proxy-names --directory \(cluster.directory)/"]
                 )
                 let commands = found.output.split(separator: "\n")
-                return commands.count == 3 && commands.allSatisfy { $0.contains(programs[0]) } ? true : nil
+                let upgraded = BuiltProduct.path("stellar")
+                return commands.count == 3 && commands.allSatisfy { $0.contains(upgraded) } ? true : nil
             }
             #expect(try await first.run("cluster", "health").errors.contains("cluster secure"))
             let securing = try await WebApp.load("web.test", socketsTo: "web.test", from: first) {

@@ -27,9 +27,7 @@ struct ShutdownTests {
     @Test func containersStopInOrderWithTheirOwnSignalsAndStartAgain() async throws {
         try await StellarCluster.with(1, containerd: .each) { cluster in
             let node = cluster.nodes[0]
-            let bundle = #filePath.replacing("Tests/IntegrationTests/ShutdownTests.swift", with: "scripts/bundle.sh")
-            let programs = ["stellar", "stellar-log"].map(BuiltProduct.path)
-            try await ChildProcess.check(bundle, programs + ["\(node.directory)/stellar"])
+            try await BuiltProduct.installDaemon(in: node.directory)
             node.usePrograms(in: node.directory)
             try await cluster.form()
             let project = Self.project(image: try await cluster.push("busybox", .busybox()), records: node.directory)

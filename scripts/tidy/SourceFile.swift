@@ -35,7 +35,8 @@ struct SourceFile {
             guard let at = words.firstIndex(of: "import"), at + 1 < words.count,
                 words[..<at].allSatisfy(Self.isModifier)
             else { return nil }
-            return (index + 1, String(words[at + 1].prefix { $0 != "." }))
+            // The module is in the last word, also in `import struct Module.Name`.
+            return (index + 1, String(words[words.count - 1].prefix { $0 != "." }))
         }
     }
 

@@ -59,12 +59,17 @@ public func test(_ start: UnsafePointer<UInt8>?, _ count: Int) -> CInt {
     return 0
 }
 
-/// The entry point. SwiftPM links this symbol as `main`, in place of libFuzzer's own.
+/// The entry point. SwiftPM links this symbol as `main`, in place of libFuzzer's own. Without `FUZZ_TARGET`, it lists
+/// the targets.
 @_cdecl("StellarFuzz_main")
 public func start(
     _ count: CInt,
     _ arguments: UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>?
 ) -> CInt {
+    guard getenv("FUZZ_TARGET") != nil else {
+        for name in targets.keys.sorted() { print(name) }
+        return 0
+    }
     var count = count
     var arguments = arguments
     return LLVMFuzzerRunDriver(&count, &arguments) { test($0, $1) }

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# build.sh [ARGUMENT...]: builds debug binaries in .build/debug (`make build`). The arguments go to `swift build`.
+#
+# Every debug build goes through this script, because SwiftPM recompiles everything when a flag changes.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/.."
+scripts/swift-version.sh
+# Only releases report their commit, so that committing does not cause a rebuild.
+unset STELLAR_COMMIT
+# Debug information slows the build down, and backtraces have function names without it.
+exec swift build -debug-info-format none "$@"

@@ -1,0 +1,80 @@
+# Functions shared by test-servers.sh and test-vm.sh, which use two servers from a laptop. Source this file after setting:
+#   machines   the script that runs the machines: servers.sh or vm.sh
+#   host       the servers' host name, without its number
+#   work       a directory that the laptop can read
+
+laptop() { "$machines" run "$@" < /dev/null; }
+on() { laptop ssh -o ConnectTimeout=10 -o ServerAliveInterval=5 "root@$host$1" "${@:2}"; }
+
+# post N TEXT: sends TEXT through the proxy of server N. The app appends it to a list in Redis, and returns the list.
+post() {
+    laptop curl -fsSk --noproxy '*' -m 30 --connect-to "::$(address "$1"):" -d "$2" https://shop.test/cgi-bin/add
+}
+serves() { for number in 1 2; do eventually has first post $number check; done; }
+
+# The image has this machine's Redis and busybox. Redis saves its data only when it is stopped cleanly.
+write_project() {
+    local file
+    mkdir -p "$work"/shop/root/{bin,srv/cgi-bin}
+    cd "$work/shop"
+    cp /bin/busybox /usr/bin/redis-server /usr/bin/redis-cli root/bin
+    for file in $(ldd root/bin/redis-* | grep -oE ' /[^ ]+|/lib64/[^ ]+' | sort -u); do install -D "$file" "root$file"; done
+    cat > root/srv/cgi-bin/add << 'END'
+#!/bin/sh
+redis-cli -e -h db rpush list "$(head -c "$CONTENT_LENGTH")" > /dev/null || exec printf 'Status: 500\n\n'
+echo
+redis-cli -h db lrange list 0 -1
+END
+    chmod +x root/srv/cgi-bin/add
+    printf 'FROM scratch\nCOPY root /\nRUN ["/bin/busybox", "--install", "-s", "/bin"]\n' > Dockerfile
+    cat > compose.yaml << END
+services:
+  web:
+    build: .
+    command: [httpd, -f, -h, /srv]
+    depends_on: [db]
+    stop_grace_period: 1s
+    deploy: {replicas: 2}
+    x-ports: ["shop.test:80/https"]
+  db:
+    build: .
+    command:
+      - sh
+      - -c
+      - trap 'sleep 12; redis-cli shutdown save; exit' USR2; redis-server --dir /data --save '' --protected-mode no & wait
+    stop_signal: SIGUSR2
+    stop_grace_period: 60s
+    volumes: ["data:/data"]
+    x-stellar: {node: ${host}1}
+volumes: {data: {}}
+END
+}
+
+enable_ufw() { quietly on "$1" 'apt-get update && apt-get install -y --no-install-recommends ufw && ufw allow 22 && ufw --force enable'; }
+
+deploys_behind_ufw() {
+    has 'Status: active' on 2 'ufw status'
+    sctl deploy
+    has first post 1 first
+    serves
+}
+
+# web_replicas N: lists the replicas of shop.web on server N, and fails if there are none.
+web_replicas() { on "$1" 'ctr tasks list -q | grep web'; }
+
+# steps FUNCTION...: runs each function as a test. They build on each other, so the first failure ends the script.
+steps() {
+    local step start number
+    for step in "$@"; do
+        start=$SECONDS
+        # Run the step in the background, because `set -e` has no effect inside a condition.
+        $step > "$work/output" 2>&1 &
+        if ! wait $!; then
+            echo "FAIL  ${step//_/ }"
+            cat "$work/output"
+            for number in 1 2; do on $number 'journalctl --unit stellar --lines 40 --no-pager' || true; done
+            exit 1
+        fi
+        echo "ok    ${step//_/ } ($((SECONDS - start)) s)"
+    done
+}

@@ -1,0 +1,212 @@
+#!/usr/bin/env bash
+# servers.sh COMMAND: runs bare Debian 12 servers as system containers, and a laptop that reaches them over SSH. Each machine has
+# its own filesystem and systemd. For test-servers.sh and `make lab SERVERS=2`.
+#
+#   up [COUNT]        starts the laptop and COUNT (2) new servers: server1 at 203.0.113.7, server2 at 203.0.113.8, and so on
+#   run [COMMAND...]  runs a command on the laptop, such as `ssh root@server1`, or opens a shell there
+#   router COMMAND... runs a program of this machine in the router's network, such as `ip link set server2 down`
+#   cut N, boot N     kills all processes of server N, or starts it again and waits for ssh
+#   down              removes everything except the cached image
+#   image             only builds the image, in .build/servers
+#
+# The laptop is behind NAT. The router has no link to this machine's network, and plays the internet:
+#   - DNS: NAME.example.com is server1, and NAME.serverN.example.com is server N.
+#   - Docker Hub, with the images nginx and redis. The laptop can push more.
+#   - Let's Encrypt, played by Pebble. The laptop trusts its certificates.
+#
+# SERVERS_DIR holds the files (/var/tmp/stellar-servers). Labs whose directories have different names can run at once. The
+# subdirectory `work` has the same path on the laptop. See `server-image.sh --help` for the users and packages.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+help_if_requested "$@"
+
+scripts=$(realpath "$(dirname "$0")")
+dir=$(realpath -m "${SERVERS_DIR:-/var/tmp/stellar-servers}")
+lab=$(basename "$dir")
+more_packages='buildah docker.io jq wireguard-go'
+image=$(dirname "$scripts")/.build/servers/$(cat "$scripts/server-image.sh" - <<< "$more_packages" | sha256sum | cut -c1-12)
+gateway=203.0.113.1
+
+fail() { echo "servers: $*" >&2; exit 1; }
+runc() { command runc --root "/run/$lab-runc" "$@"; }
+address() { echo "203.0.113.$((6 + $1))"; }
+in_network() { nsenter "--net=/run/netns/$lab-$1" env no_proxy='*' NO_PROXY='*' "${@:2}"; }
+
+build_image() (
+    mkdir -p "$(dirname "$image")"
+    exec 9> "$image.lock"
+    flock 9
+    [ ! -d "$image" ] || exit 0
+    echo "servers: building the image, which takes a minute or two"
+    rm -rf "$image.new"
+    mkdir "$image.new"
+    MORE_PACKAGES=$more_packages "$scripts/server-image.sh" bookworm "$image.new/root"
+    # These units would change the kernel, which belongs to this machine.
+    quietly chroot "$image.new/root" systemctl mask apparmor.service systemd-binfmt.service proc-sys-fs-binfmt_misc.automount \
+        systemd-modules-load.service getty.target
+    mv "$image.new/root/srv/packages" "$image.new"
+    mv "$image.new" "$image"
+)
+
+# start_container NAME SCRIPT [BIND...]: runs a shell script as process 1. Each BIND has the form SOURCE:TARGET:ro|rw.
+start_container() {
+    jq -n --arg lab "$lab" --arg name "$1" --arg script "$2" -f "$scripts/server-container.jq" --args "${@:3}" \
+        > "$dir/$1/config.json"
+    runc run --detach --bundle "$dir/$1" "$1" < /dev/null >> "$dir/$1/console" 2>&1 ||
+        fail "cannot start $1: $(tail -n 5 "$dir/$1/console")"
+}
+
+create_network() {
+    ip netns add "$lab-router"
+    in_network router ip -batch - << END
+link set lo up
+link add internet address 02:00:00:00:00:01 up type bridge
+address add $gateway/24 dev internet
+link add home up type bridge
+address add 192.168.1.1/24 dev home
+END
+    in_network router sysctl -qw net.ipv4.ip_forward=1
+    in_network router nft -f - << END
+table ip home {
+    chain translate { type nat hook postrouting priority srcnat; ip saddr 192.168.1.0/24 oifname internet masquerade; }
+    chain protect { type filter hook forward priority filter; oifname home ct state new drop; }
+}
+END
+}
+
+configure_services() (
+    cd "$dir/router"
+    local key=(-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 365) number
+    quietly openssl req -x509 "${key[@]}" -subj '/CN=Lab CA' -keyout ca.key -out ca.crt
+    quietly openssl req -x509 "${key[@]}" -subj /CN=router -CA ca.crt -CAkey ca.key -keyout tls.key -out tls.crt \
+        -addext basicConstraints=CA:FALSE -addext 'subjectAltName=DNS:*.docker.io,DNS:*.api.letsencrypt.org,IP:127.0.0.1'
+    printf '%s\n' no-resolv no-hosts pid-file= log-facility=- 'local=/#/' "address=/docker.io/letsencrypt.org/$gateway" \
+        "address=/example.com/$(address 1)" > dnsmasq.conf
+    for number in $(seq "$1"); do echo "address=/server$number/server$number.example.com/$(address "$number")"; done >> dnsmasq.conf
+    echo '{version: 0.1, log: {level: error}, storage: {filesystem: {rootdirectory: registry}},
+        http: {addr: "127.0.0.1:5000", relativeurls: true}}' > registry.yml
+    echo '{"pebble": {"listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:15000",
+        "certificate": "tls.crt", "privateKey": "tls.key", "httpPort": 80, "tlsPort": 443}}' > pebble.json
+    cat > nginx.conf << 'END'
+user root; pid nginx.pid; events {}
+http {
+    access_log off; client_max_body_size 0; proxy_set_header Host $host;
+    ssl_certificate tls.crt; ssl_certificate_key tls.key;
+    server { listen 443 ssl; location / { proxy_pass http://127.0.0.1:5000; } }
+    server {
+        listen 443 ssl; server_name *.letsencrypt.org;
+        location / { rewrite ^/directory$ /dir break; proxy_pass https://127.0.0.1:14000; }
+    }
+}
+END
+)
+
+# The router's services are programs of this machine. They run in a container too, so that they stop like the others.
+start_services() {
+    local name
+    mkdir -p "$dir"/router/root/var/lib/nginx
+    cp -d /bin /lib* /sbin "$dir/router/root"
+    # By default, Pebble sleeps before each validation and rejects some nonces.
+    start_container router 'cd /srv; dnsmasq -C dnsmasq.conf; nginx -p /srv -c nginx.conf -e stderr
+        docker-registry serve registry.yml &
+        PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 exec pebble -config pebble.json -dnsserver 127.0.0.1:53' \
+        /usr:/usr:ro /etc:/etc:ro "$dir/router:/srv:rw"
+    eventually in_network router curl -fsS --cacert "$dir/router/ca.crt" -o "$dir/router/pebble.crt" https://127.0.0.1:15000/roots/0
+    eventually in_network router curl -fsS http://127.0.0.1:5000/v2/
+    for name in nginx redis; do quietly in_network router "$scripts/make-image.sh" "127.0.0.1:5000/library/$name" $name; done
+}
+
+create_disk() {
+    local root=$dir/$1/root
+    mkdir "$dir/$1"
+    cp -a --reflink=auto "$image/root" "$root"
+    echo "$1" > "$root/etc/hostname"
+    printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$1" > "$root/etc/hosts"
+    echo "nameserver $gateway" > "$root/etc/resolv.conf"
+    tr -d - < /proc/sys/kernel/random/uuid > "$root/etc/machine-id"
+    install -D -m 644 -t "$root/usr/local/share/ca-certificates" "$dir"/router/{ca,pebble}.crt
+    install -m 644 "$dir/key.pub" "$root/etc/ssh/laptop.pub"
+}
+
+# power_on NAME BRIDGE ADDRESS [BIND...]. Each boot gets a new network namespace, so that no routes or firewall rules survive.
+power_on() {
+    ip netns add "$lab-$1"
+    in_network router ip link add "$1" master "$2" up type veth \
+        peer name eth0 address "$(printf 02:00:00:00:00:%02x "${3##*.}")" netns "$lab-$1"
+    printf '%s\n' 'link set lo up' 'link set eth0 up' "address add $3/24 dev eth0" "route add default via ${3%.*}.1" |
+        in_network "$1" ip -batch -
+    # Only the network's sysctls are private to a container.
+    start_container "$1" 'mount --bind /proc/sys/net /proc/sys/net
+        mount --rbind /proc/sys /proc/sys; mount -o remount,bind,ro /proc/sys
+        cat /proc/sys/kernel/random/uuid > /run/boot_id; mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
+        mount --make-rshared /; exec /sbin/init' "$image/packages:/srv/packages:ro" "${@:4}"
+}
+
+# power_off NAME. Deleting the container also removes the cgroups of the containers inside it.
+power_off() {
+    eventually runc delete --force "$1"
+    in_network router ip link delete "$1" 2> /dev/null || true
+    [ ! -e "/run/netns/$lab-$1" ] || ip netns delete "$lab-$1"
+}
+
+run() {
+    local pid start=$dir/work
+    pid=$(runc state laptop 2> /dev/null | jq -e '.pid | select(. > 0)') || fail "no lab is running; start one with: $0 up"
+    [[ $PWD != "$start"/* ]] || start=$PWD
+    nsenter --target "$pid" --all env -i -C "$start" HOME=/root TERM="${TERM:-dumb}" PATH=/usr/local/bin:/usr/sbin:/usr/bin \
+        BUILDAH_ISOLATION=chroot STORAGE_DRIVER=vfs "${@:-bash}"
+}
+
+wait_for_ssh() { eventually run ssh -n -o ConnectTimeout=5 "root@server$1" true; }
+
+up() {
+    local number
+    [[ $1 =~ ^[1-9][0-9]?$ ]] || fail "the number of servers must be from 1 to 99, not '$1'"
+    "$scripts/packages.sh" servers
+    build_image
+    down
+    umask 022
+    mkdir -m 700 "$dir"
+    mkdir "$dir/router" "$dir/work"
+    ssh-keygen -q -t ed25519 -N '' -f "$dir/key"
+    create_network
+    configure_services "$1"
+    start_services
+    for number in $(seq "$1"); do
+        create_disk "server$number"
+        power_on "server$number" internet "$(address "$number")"
+    done
+    create_disk laptop
+    install -D -m 600 "$dir/key" "$dir/laptop/root/root/.ssh/id_ed25519"
+    printf 'StrictHostKeyChecking accept-new\nLogLevel error\n' > "$dir/laptop/root/root/.ssh/config"
+    power_on laptop home 192.168.1.2 "$dir/work:$dir/work:rw"
+    quietly run sh -c 'apt-get update && apt-get install -y --no-install-recommends ca-certificates curl jq' < /dev/null
+    for number in $(seq "$1"); do wait_for_ssh "$number"; done
+}
+
+down() {
+    local machine
+    [ -e "$dir" ] || return 0
+    [ -d "$dir/router" ] || rmdir "$dir" 2> /dev/null || fail "$dir is not a lab; set SERVERS_DIR to a new directory"
+    for machine in "$dir"/{server*,laptop,router}; do [ ! -d "$machine" ] || power_off "${machine##*/}"; done
+    rm -rf --one-file-system "$dir" "/run/$lab-runc"
+}
+
+[ "$(id -u)" = 0 ] || fail "needs root for containers and network namespaces"
+command=${1:-}
+shift || true
+case $command in cut | boot) [ -d "$dir/server${1:-}" ] || fail "$command needs the number of a server, such as 1" ;; esac
+case $command in
+    up) up "${1:-2}" ;;
+    run) run "$@" ;;
+    router) in_network router "$@" ;;
+    cut) power_off "server$1" ;;
+    boot)
+        power_off "server$1"
+        power_on "server$1" internet "$(address "$1")"
+        wait_for_ssh "$1"
+        ;;
+    down) down ;;
+    image) build_image ;;
+    *) fail "unknown command '$command'; see scripts/servers.sh --help" ;;
+esac

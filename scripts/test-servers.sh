@@ -1,0 +1,263 @@
+#!/usr/bin/env bash
+# test-servers.sh JOURNEY [BINARIES]: installs Stellar over SSH on the bare servers of servers.sh, and uses it from the laptop.
+# It packages the release binaries in BINARIES (default: bin). The journeys are:
+#
+#   readme      the README's path to an HTTPS page, and a second server (`make test`)
+#   installer   sudo, firewalls and a dropped connection (`make test`)
+#   lifecycle   Docker on a node, upgrades under load, and removing a node (`make soak`)
+#
+# KEEP=1 leaves the machines running for scripts/servers.sh.
+set -euo pipefail
+source "$(dirname "$0")/lib.sh"
+help_if_requested "$@"
+cd "$(dirname "$0")/.."
+journey=${1:-}
+[[ $journey =~ ^(readme|installer|lifecycle)$ ]] || { echo "test-servers: name a journey: readme, installer or lifecycle" >&2; exit 2; }
+bin=$(realpath "${2:-bin}")
+checkout=$PWD
+export SERVERS_DIR=/var/tmp/stellar-servers-$$
+machines=$PWD/scripts/servers.sh
+host=server
+work=$SERVERS_DIR/work
+source scripts/journey-lib.sh
+trap 'if [ -z "${KEEP:-}" ]; then "$machines" down; else echo "kept: SERVERS_DIR=$SERVERS_DIR"; fi' EXIT
+
+sctl() { laptop sctl "$@"; }
+address() { echo "server$1"; }
+
+# typing PASSWORD ARGUMENT...: runs sctl in a terminal, and answers its password prompts.
+typing() {
+    python3 -c '
+import os, pty, sys
+def read(terminal):
+    text = os.read(terminal, 4096)
+    if b"(not shown): " in text: os.write(terminal, sys.argv[1].encode() + b"\n")
+    if b"[y/N] " in text: os.write(terminal, b"n\n")
+    return text
+os.environ["TERM"] = "xterm"
+sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[2:], read)))' "$1" "$machines" run sctl "${@:2}" < /dev/null
+}
+
+# Installs sctl and a builder on the laptop, and enters a project. $work/other is the daemon with a different checksum.
+prepare_laptop() {
+    quietly laptop apt-get install -y --no-install-recommends "$work"/dist/*.deb buildah
+    cp "$bin/stellar" "$work/other"
+    # Change a padding byte in the ELF header.
+    printf '\1' | dd of="$work/other" bs=1 seek=15 conv=notrunc status=none
+    write_project
+}
+
+# The README
+
+# readme_block LANGUAGE: prints the README's first code block in that language.
+readme_block() { awk -v start='```'"$1" 'inside && /^```/ {exit} inside; $1 == start {inside = 1}' "$checkout/README.md"; }
+
+# page N: gets the README's site from server N, and verifies its certificate.
+page() { laptop curl -fsS -m 10 --connect-to "::server$1:" https://hello.example.com; }
+
+sets_up_a_bare_server() {
+    on 1 '! command -v stellar && ! command -v containerd && ! command -v caddy'
+    # This answers apt's question.
+    has 'Created a cluster' "$machines" run sh -ec "$(readme_block sh)" <<< y
+}
+
+serves_the_page_over_https() {
+    readme_block yaml > "$work/compose.yaml"
+    has https://hello.example.com sctl deploy
+    eventually has 'Welcome to nginx' page 1
+    has 'issuer: CN=Pebble' laptop curl -fsSv -m 10 --location http://hello.example.com
+}
+
+adds_a_second_server() {
+    has 'server2 joined the cluster' sctl node add root@203.0.113.8
+    eventually has 'Welcome to nginx' page 2
+}
+
+mounts_each_servers_own_files() {
+    printf 'name: files\nservices:\n' > "$work/files.yaml"
+    for number in 1 2; do
+        on $number "mkdir /srv/site && echo disk of server$number > /srv/site/index.html"
+        cat >> "$work/files.yaml" << END
+  web$number:
+    image: nginx
+    ports: ["808$number:80"]
+    x-ports: ["files$number.example.com:80/http"]
+    volumes: ["/srv/site:/usr/share/nginx/html:ro"]
+    x-stellar: {node: server$number}
+END
+    done
+    sctl deploy -f files.yaml
+    for number in 1 2; do has "disk of server$number" laptop curl -fsS -m 10 http://server$number:808$number; done
+    # This name points to server1, so the request crosses the tunnel.
+    eventually has 'disk of server2' laptop curl -fsS -m 10 http://files2.example.com
+}
+
+logs_a_crash_and_restarts() {
+    on 1 'kill -SEGV $(ps -L -o tid,comm $(systemctl show -P MainPID stellar) | awk "/NIO-/ {print \$1; exit}")'
+    eventually has 'SelectableEventLoop.run()' on 1 'journalctl --unit stellar'
+    has 'Welcome to nginx' page 1
+    eventually has 'peers: 1' on 1 'stellar health'
+}
+
+comes_back_after_a_server_is_killed() {
+    "$machines" cut 2
+    refused 'curl:' page 2
+    "$machines" boot 2
+    eventually has 'Welcome to nginx' page 2
+    eventually has 'disk of server2' laptop curl -fsS -m 10 http://files2.example.com
+}
+
+never_crashed() { for number in 1 2; do on $number '! journalctl --unit stellar | grep -A 20 -F "*** Signal"'; done; }
+
+readme() {
+    steps sets_up_a_bare_server serves_the_page_over_https adds_a_second_server mounts_each_servers_own_files \
+        comes_back_after_a_server_is_killed never_crashed logs_a_crash_and_restarts
+}
+
+# The installer
+
+refuses_users_without_root() {
+    refused 'sudo needs a password' sctl cluster init alice@server1
+    refused 'sudo refused' typing wrong cluster init alice@server1
+    refused 'sudo refused' typing secret cluster init bob@server1
+    on 1 '! command -v stellar && ! command -v containerd'
+}
+
+installs_after_a_dropped_connection() {
+    refused 'lost the connection' sctl cluster init root@server1 &
+    eventually on 1 'pgrep -x apt-get'
+    on 1 'pkill -f "^sshd: root"' || true
+    wait $!
+    has 'Created a cluster on server1' sctl cluster init root@server1
+    has server1 sctl cluster nodes
+}
+
+changes_nothing_the_second_time() {
+    local state='systemctl show -p MainPID stellar; stat -c "%n %y" /etc/stellar.json /usr/local/bin/stellar /var/lib/dpkg/status'
+    local before
+    before=$(on 1 "$state")
+    has 'already part of a cluster' sctl cluster init root@server1
+    refused 'has another version' sctl cluster init root@server1 --binary "$work/other"
+    [ "$(on 1 "$state")" = "$before" ]
+}
+
+leaves_the_users_caddy_alone() {
+    enable_ufw 2
+    quietly on 2 'apt-get install -y --no-install-recommends caddy'
+    refused 'has its own Caddy' typing secret node add alice@server2
+    on 2 'systemctl is-active caddy && systemctl disable --now caddy'
+}
+
+names_a_blocked_port() {
+    on 1 'iptables -I INPUT -p udp --dport 7946 -j DROP'
+    refused 'server2 cannot reach server1 (203.0.113.7) on 7946/udp' typing secret node add alice@server2
+    on 1 'iptables -D INPUT -p udp --dport 7946 -j DROP'
+}
+
+adds_a_node_with_sudo() {
+    has 'server2 joined the cluster' typing secret node add alice@server2
+    has server1 sctl --addr ssh://alice@server2 cluster nodes
+    has 'already in the cluster' sctl node add root@server2
+}
+
+keeps_containers_when_the_daemon_restarts() {
+    local before
+    before=$(on 1 'ctr tasks list | sort')
+    on 1 'systemctl restart stellar'
+    serves
+    [ "$(on 1 'ctr tasks list | sort')" = "$before" ]
+}
+
+installer() {
+    prepare_laptop
+    steps refuses_users_without_root installs_after_a_dropped_connection changes_nothing_the_second_time \
+        leaves_the_users_caddy_alone names_a_blocked_port adds_a_node_with_sudo deploys_behind_ufw \
+        keeps_containers_when_the_daemon_restarts never_crashed
+}
+
+# A cluster's life
+
+# Uses the previous release, if there is one.
+installs_an_older_version() {
+    local tag
+    if tag=$(git -C "$checkout" describe --tags --abbrev=0 --match 'v*' HEAD^ 2> /dev/null); then
+        git clone -q --branch "$tag" "$checkout" "$work/previous"
+        env -u STELLAR_COMMIT "$work/previous/scripts/release.sh" stellar
+        cp "$work/previous/bin/stellar" "$work/other"
+    fi
+    enable_ufw 2
+    sctl cluster init root@server1 --binary "$work/other"
+    sctl node add root@server2 --binary "$work/other"
+}
+
+works_beside_docker() {
+    on 2 'apt-get install -y --no-install-recommends docker.io && docker info'
+    serves
+    replicas=$(web_replicas 2)
+    for replica in $replicas; do has PONG sctl exec "$replica" -- redis-cli -h db ping; done
+}
+
+# under_load COMMAND...: no request to either machine may fail while the command runs.
+under_load() {
+    local number status=0
+    : > "$work/load"
+    touch "$work/loading"
+    for number in 1 2; do
+        while [ -e "$work/loading" ]; do
+            if post $number load > /dev/null 2>> "$work/load"; then echo served; else echo "failed on server$number"; fi >> "$work/load"
+            sleep 1
+        done &
+    done
+    "$@" || status=1
+    rm "$work/loading"
+    wait
+    sort "$work/load" | uniq -c
+    [ $status = 0 ] && grep -q served "$work/load" && ! grep -q failed "$work/load"
+}
+
+deploys_while_versions_are_mixed() {
+    under_load has 'Upgraded 1 node' sctl cluster upgrade server2
+    sed -i 's/stop_grace_period: 1s/&\n    environment: {VERSION: two}/' compose.yaml
+    sctl deploy
+    serves
+}
+
+upgrades_under_load() {
+    under_load has 'Upgraded 1 node' sctl cluster upgrade
+    for number in 1 2; do has "$(sha256sum < "$bin/stellar" | cut -c1-64)" on $number 'sha256sum /usr/local/bin/stellar'; done
+    has 'Nothing to upgrade' sctl cluster upgrade
+}
+
+rolls_back_a_broken_binary() {
+    echo 'int main(int count, char **words) { return count != 2; }' | clang -x c -o "$work/broken" -
+    under_load refused 'the previous version is running again' sctl cluster upgrade --binary "$work/broken"
+    has 'Nothing to upgrade' sctl cluster upgrade
+    eventually sctl cluster health
+}
+
+removes_a_node_with_its_volume() {
+    refused 'shop.db' sctl node remove server1 --uninstall
+    sctl node uncordon server1
+    sed -i '/x-stellar: {node: server1}/d' compose.yaml
+    sctl deploy
+    has 'server1 uninstalled' sctl node remove server1 --uninstall
+    eventually has first post 2 after-removal
+    on 1 '! { command -v stellar || pgrep -ax "stellar.*|caddy|containerd-shim.*" || ip link | grep stellar || iptables-save | grep STELLAR; }'
+    on 1 'ls /var/lib/stellar/removed-*/stellar.db'
+}
+
+refuses_a_node_of_another_cluster() {
+    has 'Created a cluster' sctl cluster init root@server1 --context other
+    refused 'belongs to another cluster' sctl --context other node add root@server2
+    has 'server1 uninstalled' sctl --context other node remove server1 --uninstall
+}
+
+lifecycle() {
+    prepare_laptop
+    steps installs_an_older_version deploys_behind_ufw works_beside_docker deploys_while_versions_are_mixed upgrades_under_load \
+        rolls_back_a_broken_binary removes_a_node_with_its_volume refuses_a_node_of_another_cluster never_crashed
+}
+
+"$machines" up 2
+quietly scripts/package.sh "$bin" "$work/dist"
+$journey

@@ -1,0 +1,169 @@
+#!/usr/bin/env python3
+"""test.py PLAN: builds Stellar and runs tests. The plans are:
+
+  unit         the quick unit tests (`make test-unit`)
+  check        also lint, short simulations and a few end-to-end tests, on debug binaries (`make check`)
+  all          everything, with the integration tests on release binaries (`make test`)
+  asan         the unit and integration tests, built with AddressSanitizer (`make test-asan`)
+  only REGEX   the tests whose names match; set STELLAR_PROGRAMS=$PWD/bin to run them on release binaries
+
+With `unit` and `only`, a test is skipped if it needs root or a program that is missing. With the other plans it fails.
+
+`all` repeats the proxy and compatibility tests with the newest Caddy, containerd and CNI plugins. If those cannot be
+downloaded, it skips that part, or fails with STELLAR_REQUIRE_NEWEST=1.
+"""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from test_runner import EVENTS, Job, Runner, say
+
+INTEGRATION = r"^IntegrationTests\."
+SIMULATIONS = r"^SimulationTests\."
+# These start other programs, flood sockets or wait for real timeouts.
+SLOW_UNIT = r"^GossipPeerTests\.|^Stellar\w+\.(Interop\w*|Hostile\w*|LogFile|StoppedProcess|StoreExchangeDriver|SubnetClaimsProperty)Tests/|\.CompletionTests/"
+SHORT_SIMULATIONS = SIMULATIONS + r"(Membership|Partition|DeployOrder|ScheduledJob|Traffic|Moving|VolumeSafety)Tests/"
+# The end-to-end tests of `make check`: a short suite for each main feature.
+SMOKE = INTEGRATION + (
+    r"(Compatibility|ComposeExtension|ContainerOptions|ContainerSecurity|DeployOutcome|DeployRole|ExampleApp|ImageBuild"
+    r"|JobCommand|Rollout|Secrets|Shutdown|Store)Tests/"
+)
+# The suites outside IntegrationTests that run a shipped binary.
+BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwork|Script)Tests/"
+NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
+# These suites start first, so that all workers finish at about the same time.
+LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop"
+
+# Most tests spend their time waiting, so there are more workers than cores.
+UNIT_WORKERS = 4
+INTEGRATION_WORKERS = 6
+LOW_PRIORITY = ["nice", "-n", "19"]
+
+
+def script(command, *arguments, minutes=20):
+    return Job(command, command.split() + list(arguments), minutes)
+
+
+def low_priority(jobs):
+    return [Job(job.name, LOW_PRIORITY + job.command, minutes=45) for job in jobs]
+
+
+class Build:
+    """Builds the tests, and makes a job for each of their suites."""
+
+    def __init__(self, runner, directory=".build", flags=(), beside=()):
+        runner.stage("build", [script("scripts/build.sh", "--build-tests", "--scratch-path", directory, *flags, minutes=45)], 1, beside)
+        # Run the test binary directly, because concurrent `swift test` commands overwrite each other's build description.
+        self.command = [f"{directory}/debug/stellarPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
+        self.tests = subprocess.check_output(self.command + ["--list-tests"], text=True).splitlines()
+
+    def suites(self, pattern="", skip=(), label="", **environment):
+        names = {
+            test.split("/")[0]
+            for test in self.tests
+            if re.search(pattern, test) and not any(re.search(other, test) for other in skip)
+        }
+        if not names:
+            sys.exit(f"test: no test matches {pattern}")
+        jobs = []
+        for name in sorted(names, key=lambda name: (not re.search(LONG, name), name)):
+            command = ["env", "NO_COLOR=1"] + [f"{key}={value}" for key, value in environment.items()]
+            if re.search(SIMULATIONS, name):
+                # This fixes the iteration order of sets, so that a seed reproduces a run.
+                command += ["SWIFT_DETERMINISTIC_HASHING=1"]
+            if re.search(INTEGRATION, name) and os.getuid() == 0:
+                # The leak checks cover the whole network namespace.
+                command += ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "-"]
+            command += self.command + ["--event-stream-version", "0", "--event-stream-output-path", EVENTS]
+            jobs.append(Job(name + label, command + ["--filter", f"^(?={re.escape(name)}/).*(?:{pattern})"]))
+        return jobs
+
+    def quick_unit_tests(self):
+        return self.suites(skip=[INTEGRATION, SIMULATIONS, SLOW_UNIT])
+
+
+def require_everything():
+    if os.getuid() != 0:
+        sys.exit('test: needs root for network namespaces and containers; run make with: sudo env "PATH=$PATH" make')
+    os.environ.setdefault("STELLAR_REQUIRE", "all")
+
+
+def lint(runner):
+    runner.stage("lint", [script("scripts/format.sh --lint"), script("scripts/tidy.sh")], workers=2)
+
+
+def build_checks():
+    binaries = [f".build/debug/{name}" for name in ("stellar", "sctl", "stellar-log")]
+    return [script("scripts/check-foundation.sh", *binaries), script("scripts/generate-reference.py --check"), script("Fuzz/typecheck.sh")]
+
+
+def unit(runner):
+    runner.stage("unit tests", Build(runner).quick_unit_tests(), UNIT_WORKERS)
+
+
+def only(runner, pattern):
+    runner.stage("tests", Build(runner).suites(pattern), UNIT_WORKERS)
+
+
+def check(runner):
+    require_everything()
+    lint(runner)
+    build = Build(runner)
+    runner.stage("unit tests", build_checks() + build.quick_unit_tests(), UNIT_WORKERS)
+    simulations = low_priority(build.suites(SHORT_SIMULATIONS))
+    runner.stage("end-to-end tests and short simulations", build.suites(SMOKE), UNIT_WORKERS, beside=simulations)
+
+
+def asan(runner):
+    require_everything()
+    # LeakSanitizer needs ptrace, which the daemon forbids itself. The other options report aborts and Swift's traps.
+    os.environ["ASAN_OPTIONS"] = "detect_leaks=0:handle_abort=1:handle_sigill=1"
+    build = Build(runner, ".build-asan", ["--sanitize=address"], beside=[script("scripts/fetch-axe.sh")])
+    runner.stage("tests with AddressSanitizer", build.suites(skip=[SIMULATIONS]), INTEGRATION_WORKERS)
+
+
+def everything(runner):
+    require_everything()
+    lint(runner)
+    # This directory is outside the checkout, which the proxy's unprivileged user may be unable to read.
+    with tempfile.TemporaryDirectory() as newest:
+        download = script("scripts/newest-programs.sh", newest)
+        if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
+            download.command = ["sh", "-c", '"$0" "$1" || rm -rf "$1/usr"'] + download.command
+        build = Build(runner, beside=[download, script("scripts/fetch-axe.sh"), script("scripts/servers.sh image")])
+        runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS]) + build_checks(), UNIT_WORKERS)
+
+        # The release build often uses only one core, and the results of the simulations do not depend on timing.
+        simulations = low_priority(build.suites(SIMULATIONS))
+        runner.stage("release build and simulations", [script("scripts/release.sh", minutes=45)], beside=simulations)
+
+        os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
+        jobs = [script("scripts/test-servers.sh readme"), script("scripts/test-servers.sh installer")]
+        if Path(newest, "usr").exists():
+            path = f"{newest}/usr/bin:{os.environ['PATH']}"
+            jobs += build.suites(NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
+        else:
+            say("skip  the tests with the newest programs, because scripts/newest-programs.sh cannot download them")
+        jobs += [script("scripts/test-package.sh"), script("scripts/test-demo.sh")] + build.suites(f"{INTEGRATION}|{BINARIES}")
+        others = [script("scripts/test-checks.sh"), script("scripts/test-embedding.sh"), script("scripts/docs.sh")]
+        others += [script("scripts/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
+        runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS, beside=low_priority(others))
+
+
+def main(name="", *arguments):
+    plan = {"unit": unit, "check": check, "all": everything, "asan": asan, "only": only}.get(name)
+    if not plan or len(arguments) != (1 if plan is only else 0):
+        print(__doc__.strip())
+        sys.exit(0 if name in ("-h", "--help") else 2)
+    os.chdir(Path(__file__).resolve().parent.parent)
+    runner = Runner(minutes=80)
+    plan(runner, *arguments)
+    runner.finish()
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
