@@ -9,5 +9,4 @@ cd "$(dirname "$0")/.."
 scripts/swift-version.sh
 # Only releases report their commit, so that committing does not cause a rebuild.
 unset STELLAR_COMMIT
-# Debug information slows the build down, and backtraces have function names without it.
-exec swift build -debug-info-format none "$@"
+swift_build "$@"

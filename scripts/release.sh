@@ -31,8 +31,7 @@ no_tail_calls=(-Xcc -Xclang -Xcc -default-function-attr -Xcc -Xclang -Xcc disabl
 
 # build PRODUCT: leaves a stripped copy in .build-release/PRODUCT.
 build() {
-    swift build -c release --static-swift-stdlib -debug-info-format none "${no_tail_calls[@]}" "${link[@]}" \
-        --scratch-path .build-release --product "$1"
+    swift_build -c release --static-swift-stdlib "${no_tail_calls[@]}" "${link[@]}" --scratch-path .build-release --product "$1"
     strip -o ".build-release/$1" ".build-release/release/$1"
 }
 

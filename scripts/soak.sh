@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # soak.sh [MINUTES [FILTER]]: runs the long versions of the fault tests and the hostile client tests, one at a time,
 # with release binaries. Each randomized test runs for MINUTES (10) and prints its seed. FILTER is a regular expression
-# for `swift test --filter`. Without one, the `lifecycle` journey of test-servers.sh runs too.
+# for `swift test --filter`. Without one, the long journeys of test-servers.sh run too.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -17,7 +17,7 @@ scripts/wordpress-packages.sh "$STELLAR_WORDPRESS"
 export STELLAR_PROGRAMS=$PWD/bin
 export STELLAR_SOAK=${1:-10} STELLAR_REQUIRE=${STELLAR_REQUIRE-all}
 status=0
-[ $# -gt 1 ] || scripts/test-servers.sh lifecycle || status=1
+[ $# -gt 1 ] || for journey in installer lifecycle; do scripts/test-servers.sh $journey || status=1; done
 scripts/build.sh --build-tests
 .build/debug/stellarPackageTests.xctest --testing-library swift-testing --no-parallel --filter "${2:-^SimulationTests\.(Lease|Rollout|Healing)FaultTests|^StellarSystemTests\.LogFileTests|^IntegrationTests\.DeployedFilesTests|^IntegrationTests\.((Store|Stranger|Join|Overlay|DatabaseMove|App[A-Za-z]*)FaultTests|StreamInterruptionTests|RolloutTests|ShopTests|WordPressTests|HealthTests|HealingOnNodesTests|ProxyProtocolTests|OutageTests|ManyCommandsTests|CrashTests|HostileRequestTests|RawClientTests|ClusterTests/partitionHeals)}"
 exit $status

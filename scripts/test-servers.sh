@@ -3,7 +3,7 @@
 # It packages the release binaries in BINARIES (default: bin). The journeys are:
 #
 #   readme      the README's path to an HTTPS page, and a second server (`make test`)
-#   installer   sudo, firewalls and a dropped connection (`make test`)
+#   installer   sudo, firewalls and a dropped connection (`make soak`)
 #   lifecycle   Docker on a node, upgrades under load, and removing a node (`make soak`)
 #
 # KEEP=1 leaves the machines running for scripts/servers.sh.

@@ -33,15 +33,16 @@ SMOKE = INTEGRATION + (
     r"|JobCommand|Rollout|Secrets|Shutdown|Store)Tests/"
 )
 # The suites outside IntegrationTests that run a shipped binary.
-BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwork|Script)Tests/"
+BINARIES = r"^SctlTests\.(Process|Context)Tests/|\.(IPAMPluginTLS|ContainerNetwork|Script|DaemonSeed)Tests/"
 NEWEST = INTEGRATION + r"(Proxy\w*|CertificateOrder|NewestPrograms|Compatibility)Tests/|\.(ProxyConfiguration|ComposeOracle)Tests/"
 # These suites start first, so that all workers finish at about the same time.
-LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop"
+LONG = r"Fault|Proxy|Database|Shop|Tutorial|Guide|Port|Ending|Certificate|Attack|Healing|Dashboard|Monitoring|GossipPeer|Interop|Pull|Seed|Secured|Volume"
 
 # Most tests spend their time waiting, so there are more workers than cores.
 UNIT_WORKERS = 4
 INTEGRATION_WORKERS = 6
-LOW_PRIORITY = ["nice", "-n", "19"]
+# `nice` would have no effect, because Dispatch resets the priority of its threads.
+LOW_PRIORITY = ["chrt", "--idle", "0"]
 
 
 def script(command, *arguments, minutes=20):
@@ -55,8 +56,9 @@ def low_priority(jobs):
 class Build:
     """Builds the tests, and makes a job for each of their suites."""
 
-    def __init__(self, runner, directory=".build", flags=(), beside=()):
-        runner.stage("build", [script("scripts/build.sh", "--build-tests", "--scratch-path", directory, *flags, minutes=45)], 1, beside)
+    def __init__(self, runner, directory=".build", flags=(), downloads=()):
+        build = script("scripts/build.sh", "--build-tests", "--scratch-path", directory, *flags, minutes=45)
+        runner.stage("build", [build, *downloads], workers=2)
         # Run the test binary directly, because concurrent `swift test` commands overwrite each other's build description.
         self.command = [f"{directory}/debug/stellarPackageTests.xctest", "--testing-library", "swift-testing", "--no-parallel"]
         self.tests = subprocess.check_output(self.command + ["--list-tests"], text=True).splitlines()
@@ -114,15 +116,14 @@ def check(runner):
     lint(runner)
     build = Build(runner)
     runner.stage("unit tests", build_checks() + build.quick_unit_tests(), UNIT_WORKERS)
-    simulations = low_priority(build.suites(SHORT_SIMULATIONS))
-    runner.stage("end-to-end tests and short simulations", build.suites(SMOKE), UNIT_WORKERS, beside=simulations)
+    runner.stage("end-to-end tests and short simulations", build.suites(f"{SMOKE}|{SHORT_SIMULATIONS}"), UNIT_WORKERS)
 
 
 def asan(runner):
     require_everything()
     # LeakSanitizer needs ptrace, which the daemon forbids itself. The other options report aborts and Swift's traps.
     os.environ["ASAN_OPTIONS"] = "detect_leaks=0:handle_abort=1:handle_sigill=1"
-    build = Build(runner, ".build-asan", ["--sanitize=address"], beside=[script("scripts/fetch-axe.sh")])
+    build = Build(runner, ".build-asan", ["--sanitize=address"], downloads=[script("scripts/fetch-axe.sh")])
     runner.stage("tests with AddressSanitizer", build.suites(skip=[SIMULATIONS]), INTEGRATION_WORKERS)
 
 
@@ -134,24 +135,24 @@ def everything(runner):
         download = script("scripts/newest-programs.sh", newest)
         if os.environ.get("STELLAR_REQUIRE_NEWEST") != "1":
             download.command = ["sh", "-c", '"$0" "$1" || rm -rf "$1/usr"'] + download.command
-        build = Build(runner, beside=[download, script("scripts/fetch-axe.sh"), script("scripts/servers.sh image")])
+        build = Build(runner, downloads=[download, script("scripts/fetch-axe.sh"), script("scripts/servers.sh image")])
         runner.stage("unit tests", build.suites(skip=[INTEGRATION, SIMULATIONS]) + build_checks(), UNIT_WORKERS)
 
-        # The release build often uses only one core, and the results of the simulations do not depend on timing.
-        simulations = low_priority(build.suites(SIMULATIONS))
-        runner.stage("release build and simulations", [script("scripts/release.sh", minutes=45)], beside=simulations)
+        # The release build often uses only one core. Fill the other with checks that do not depend on timing.
+        others = build.suites(SIMULATIONS, skip=[BINARIES])
+        others += [script("scripts/test-checks.sh"), script("scripts/test-embedding.sh"), script("scripts/docs.sh")]
+        runner.stage("release build and simulations", [script("scripts/release.sh", minutes=45)] + low_priority(others), workers=2)
 
         os.environ["STELLAR_PROGRAMS"] = str(Path("bin").resolve())
-        jobs = [script("scripts/test-servers.sh readme"), script("scripts/test-servers.sh installer")]
+        jobs = [script("scripts/test-servers.sh readme")]
         if Path(newest, "usr").exists():
             path = f"{newest}/usr/bin:{os.environ['PATH']}"
             jobs += build.suites(NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
         else:
             say("skip  the tests with the newest programs, because scripts/newest-programs.sh cannot download them")
         jobs += [script("scripts/test-package.sh"), script("scripts/test-demo.sh")] + build.suites(f"{INTEGRATION}|{BINARIES}")
-        others = [script("scripts/test-checks.sh"), script("scripts/test-embedding.sh"), script("scripts/docs.sh")]
-        others += [script("scripts/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
-        runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS, beside=low_priority(others))
+        jobs += [script("scripts/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
+        runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS)
 
 
 def main(name="", *arguments):

@@ -85,17 +85,12 @@ class Runner:
         for pid in list(self.running):
             os.kill(pid, signal.SIGTERM)
 
-    def stage(self, name, jobs, workers=1, beside=()):
-        """Runs the jobs in order, `workers` at a time. Meanwhile, the jobs in `beside` run one at a time.
-
-        If a job fails, the stage still finishes, but then the run ends.
-        """
+    def stage(self, name, jobs, workers=1):
+        """Runs the jobs in order, `workers` at a time. If one fails, the run ends after this stage."""
         say(f"\n== {name}")
         start = time.monotonic()
-        with ThreadPoolExecutor(workers) as pool, ThreadPoolExecutor(1) as side:
-            results = [pool.submit(self.run, job) for job in jobs] + [side.submit(self.run, job) for job in beside]
-        for result in results:
-            result.result()
+        with ThreadPoolExecutor(workers) as pool:
+            list(pool.map(self.run, jobs))
         self.stages.append((name, time.monotonic() - start))
         if self.is_interrupted:
             sys.exit(130)

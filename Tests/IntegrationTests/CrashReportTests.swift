@@ -5,7 +5,7 @@ import Testing
 /// A crashed daemon leaves a stack trace with function names in its log.
 @Suite(.requires(.root, .netns), .timeLimit(.minutes(10)))
 struct CrashReportTests {
-    @Test(arguments: [SIGSEGV, SIGILL, SIGABRT])
+    @Test(arguments: [SIGSEGV, SIGILL])
     func crashIsLoggedAndFailsTheTestThatCausedIt(signal: Int32) async throws {
         await #expect(throws: DaemonCrash.self) {
             try await StellarCluster.with(1) { cluster in

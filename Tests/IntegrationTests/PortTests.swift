@@ -192,7 +192,8 @@ struct PortTests {
             for round in 0..<6 {
                 let front = cluster.nodes[round % 3]
                 let port = 8080 + round
-                let app = Self.app("app\(round)", image, #""\#(port):80""#, node: cluster.nodes[round / 2].name)
+                let published = #"{"port": "\#(port):80", "mode": "mesh"}"#
+                let app = Self.app("app\(round)", image, published, node: cluster.nodes[round / 2].name)
                 try await front.sctl("deploy", "-f", front.file("app.json", app))
                 for node in cluster.nodes {
                     #expect(try await node.read("\(node.address):\(port)") == "app\(round).page.0", "\(node.name)")

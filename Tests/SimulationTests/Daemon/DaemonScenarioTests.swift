@@ -7,36 +7,21 @@ import Testing
 
 /// Seeded simulations of whole clusters. In every scenario, the invariants must hold after the faults end
 /// (``CommandLedger/Violation/Rule``).
-struct DaemonScenarioTests {
-    private func hold(_ seed: UInt64, _ focus: DaemonScenario.Focus = .everything) async throws {
-        let scenario = DaemonScenario(seed: seed, focus: focus)
-        let outcome = try await scenario.run()
-        #expect(
-            outcome.violations.isEmpty,
-            """
-            \(scenario)
-            \(outcome.violations.map(\.description).joined(separator: "\n"))
-            repeat with: .build/debug/stellar-simulator --seeds \(seed)\(focus == .everything ? "" : " --\(focus)")
-            """
+///
+/// They run in the simulator's binary, so that `make test` can use its much faster release build. `make sim` runs many more seeds.
+struct DaemonSeedTests {
+    @Test(arguments: [(64, [String]()), (4, ["--rollouts"]), (6, ["--volumes"])])
+    func invariantsHold(seeds: Int, focus: [String]) async throws {
+        let output = try await ChildProcess.check(
+            BuiltProduct.path("stellar-simulator"),
+            ["--seeds", "1-\(seeds)"] + focus
         )
+        #expect(output.contains("\(seeds) passed, 0 failed"))
     }
+}
 
-    /// `make sim` runs many more seeds.
-    @Test(arguments: UInt64(1)...64)
-    func invariantsHold(seed: UInt64) async throws {
-        try await hold(seed)
-    }
-
-    @Test(arguments: UInt64(1)...4)
-    func rolloutAndReschedulingInvariantsHold(seed: UInt64) async throws {
-        try await hold(seed, .rollouts)
-    }
-
-    @Test(arguments: UInt64(1)...6)
-    func volumesKeepTheirData(seed: UInt64) async throws {
-        try await hold(seed, .volumes)
-    }
-
+/// The scenarios are repeatable, and can find defects.
+struct DaemonScenarioTests {
     @Test(arguments: [
         (SimulatedVolumes.Defect.skipsFinalPass, CommandLedger.Violation.Rule.staleData), (.doesNotFreeze, .tornCopy),
         (.createsMissingVolumes, .staleData), (.hidesDivergence, .lostWrite),
@@ -55,6 +40,7 @@ struct DaemonScenarioTests {
         var (acknowledged, interrupted) = (0, 0)
         for seed in UInt64(1)...4 {
             let outcome = try await DaemonScenario(seed: seed).run()
+            #expect(outcome.violations.isEmpty, "seed \(seed)")
             acknowledged += outcome.acknowledged
             interrupted += outcome.interrupted
         }
