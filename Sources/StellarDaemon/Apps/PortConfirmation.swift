@@ -17,17 +17,22 @@ struct PortConfirmation: Sendable {
     ///
     /// - Returns: A warning for each node that did not confirm.
     func confirm(_ desired: DesiredApp) async -> [String] {
-        guard desired.app.services.contains(where: { !$0.ports.isEmpty }),
-            let records = cache.store.records(of: desired.app.name)
-        else { return [] }
-        let statuses = desired.assignment.entries.compactMap {
+        let services = Set(desired.app.services.filter { !$0.ports.isEmpty }.map(\.name))
+        guard !services.isEmpty, let records = cache.store.records(of: desired.app.name)?.messages else { return [] }
+        let statuses = desired.assignment.entries.filter { services.contains($0.slot.service) }.compactMap {
             cache.store.entry(NestedKey($0.node, $0.slot), in: Tables.replicas)
         }
-        let request = PeerAppApplyRequest.with { $0.records = records.messages + statuses.map { PeerAppRecord($0) } }
+        // The statuses of a large app do not fit into one request.
+        let room = max(RequestCheck.maximumRepetitions - records.count, 1)
+        let requests = stride(from: 0, through: statuses.count, by: room).map { start in
+            var request = PeerAppApplyRequest()
+            request.records = records + statuses.dropFirst(start).prefix(room).map { PeerAppRecord($0) }
+            return request
+        }
         let results = await cluster.everywhere(cluster.nodes().filter(\.isAvailable)) {
-            try await publish(request)
-        } withClient: {
-            try await $0.peerApps.publishPorts(request)
+            for request in requests { try await publish(request) }
+        } withClient: { client in
+            for request in requests { try await client.peerApps.publishPorts(request) }
         }
         return results.compactMap { outcome in
             guard case .failure(let error) = outcome.result else { return nil }
