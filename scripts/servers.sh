@@ -21,7 +21,7 @@ source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
 
 scripts=$(realpath "$(dirname "$0")")
-dir=$(realpath -m "${SERVERS_DIR:-/var/tmp/stellar-servers}")
+dir=$(realpath --canonicalize-missing --no-symlinks "${SERVERS_DIR:-/var/tmp/stellar-servers}")
 lab=$(basename "$dir")
 more_packages='buildah docker.io jq wireguard-go'
 image=$(dirname "$scripts")/.build/servers/$(cat "$scripts/server-image.sh" - <<< "$more_packages" | sha256sum | cut -c1-12)
@@ -39,7 +39,8 @@ build_image() (
     [ ! -d "$image" ] || exit 0
     echo "servers: building the image, which takes a minute or two"
     rm -rf "$image.new"
-    mkdir "$image.new"
+    # The image has setuid programs that get no security updates, so other users must not reach them.
+    mkdir -m 700 "$image.new"
     MORE_PACKAGES=$more_packages "$scripts/server-image.sh" bookworm "$image.new/root"
     # These units would change the kernel, which belongs to this machine.
     quietly chroot "$image.new/root" systemctl mask apparmor.service systemd-binfmt.service proc-sys-fs-binfmt_misc.automount \
@@ -167,6 +168,7 @@ up() {
     down
     umask 022
     mkdir -m 700 "$dir"
+    touch "$dir/.stellar-lab"
     mkdir "$dir/router" "$dir/work"
     ssh-keygen -q -t ed25519 -N '' -f "$dir/key"
     create_network
@@ -187,12 +189,13 @@ up() {
 down() {
     local machine
     [ -e "$dir" ] || return 0
-    [ -d "$dir/router" ] || rmdir "$dir" 2> /dev/null || fail "$dir is not a lab; set SERVERS_DIR to a new directory"
     for machine in "$dir"/{server*,laptop,router}; do [ ! -d "$machine" ] || power_off "${machine##*/}"; done
     rm -rf --one-file-system "$dir" "/run/$lab-runc"
 }
 
 [ "$(id -u)" = 0 ] || fail "needs root for containers and network namespaces"
+[[ ! -L $dir && (! -e $dir || (-O $dir && -e $dir/.stellar-lab)) ]] ||
+    fail "$dir exists and is not a lab; set SERVERS_DIR to a path that does not exist yet"
 command=${1:-}
 shift || true
 case $command in cut | boot) [ -d "$dir/server${1:-}" ] || fail "$command needs the number of a server, such as 1" ;; esac

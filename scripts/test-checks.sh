@@ -27,7 +27,7 @@ detects() {
 
 # The project's rules. Most source files are left out, to make the many runs quick.
 
-git rm -qrf --cached Sources Tests
+git rm -qf --cached 'Sources/*.swift' 'Tests/*.swift'
 git add Sources/StellarCore/AppFile/AppFile.swift Sources/StellarDaemon/{Apps/DryRun,API/JobService}.swift Tests/StellarAPITests
 printf '%s\n' '*.swift' '!Planted.swift' > .git/info/exclude
 
@@ -84,7 +84,7 @@ if [ "$(uname -m)" = x86_64 ]; then
     detects '<planted>' scripts/check-tail-calls.sh "$work/tail.so"
 fi
 echo 'let planted: Int = ""' > Fuzz/Sources/StellarFuzz/Planted.swift
-detects 'Planted.swift' Fuzz/typecheck.sh
+detects 'cannot convert value' Fuzz/typecheck.sh
 echo Planted >> Docs/Reference/Metrics.md
 detects 'Metrics.md: the page is out of date' scripts/generate-reference.py --check
 printf '# Planted\n\nSee ``NoSuchType``.\n' > Sources/StellarCore/StellarCore.docc/Planted.md

@@ -149,7 +149,7 @@ def everything(runner):
             path = f"{newest}/usr/bin:{os.environ['PATH']}"
             jobs += build.suites(NEWEST, label=" with the newest programs", STELLAR_NEWEST=newest, PATH=path)
         else:
-            say("skip  the tests with the newest programs, because scripts/newest-programs.sh cannot download them")
+            say("skip  the tests with the newest programs, which are not available; scripts/newest-programs.sh shows why")
         jobs += [script("scripts/test-package.sh"), script("scripts/test-demo.sh")] + build.suites(f"{INTEGRATION}|{BINARIES}")
         jobs += [script("scripts/check-tail-calls.sh", ".build-release/release/stellar", ".build-release/release/sctl")]
         runner.stage("integration tests on release binaries", jobs, INTEGRATION_WORKERS)
