@@ -158,6 +158,9 @@ run() {
         BUILDAH_ISOLATION=chroot STORAGE_DRIVER=vfs "${@:-bash}"
 }
 
+# systemd empties /tmp while it boots, which would break a running apt.
+wait_for_laptop() { eventually run systemctl is-active multi-user.target; }
+
 wait_for_ssh() { eventually run ssh -n -o ConnectTimeout=5 "root@server$1" true; }
 
 up() {
@@ -182,7 +185,9 @@ up() {
     install -D -m 600 "$dir/key" "$dir/laptop/root/root/.ssh/id_ed25519"
     printf 'StrictHostKeyChecking accept-new\nLogLevel error\n' > "$dir/laptop/root/root/.ssh/config"
     power_on laptop home 192.168.1.2 "$dir/work:$dir/work:rw"
-    quietly run sh -c 'apt-get update && apt-get install -y --no-install-recommends ca-certificates curl jq' < /dev/null
+    wait_for_laptop
+    quietly run sh -c 'apt-get update && apt-get install -y --no-install-recommends ca-certificates curl jq' < /dev/null ||
+        fail "cannot install the laptop's packages; remove the lab with: $0 down"
     for number in $(seq "$1"); do wait_for_ssh "$number"; done
 }
 
