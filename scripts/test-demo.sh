@@ -24,6 +24,8 @@ ip link set lo up
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 failures=0
+# This namespace has copies of the mounts of other tests, which disappear when those tests remove their mount points.
+cat /proc/mounts > "$work/inherited"
 
 # Lists every resource that the demo could leave behind, one per line.
 state() (
@@ -33,7 +35,7 @@ state() (
         process=$(tr '\0' ' ' < "$process/cmdline" 2> /dev/null) || continue
         case $process in "" | *test-demo.sh* | tr\ * | "sort ") ;; *) echo "process $process" ;; esac
     done
-    awk '{print "mount", $2}' /proc/mounts
+    grep -vxFf "$work/inherited" /proc/mounts | awk '{print "mount", $2}'
     find /run -mindepth 1 | sed 's/^/file /'
     find /var/lib /var/log /tmp /etc/cni -maxdepth 1 -name '*stellar-demo*' 2> /dev/null | grep -vxF "$work" | sed 's/^/file /'
     find /sys/fs/cgroup -name "*$name*" | sed 's/^/cgroup /'
@@ -77,6 +79,10 @@ check "gets a page by HTTPS" shows first "^Hello from hello\\.web\\.[01]\$"
 check "says how to go on" shows first 'make demo-clean'
 task > "$work/task"
 check "runs the container" shows task RUNNING
+state | sort > "$work/running"
+for kind in process mount file cgroup link address route; do
+    check "the leak check sees the demo's $kind" refused "> $kind " same "$work/before" "$work/running"
+done
 check "runs again" demo second
 check "is the same container" same "$work/task" <(task)
 kill -KILL "$(daemon)"
