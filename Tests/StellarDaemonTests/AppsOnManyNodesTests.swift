@@ -494,7 +494,7 @@ struct AppsOnManyNodesTests {
                 setUnreachable: { _ in },
                 probe: { _ in .noResponse }
             )
-            names.readAll()
+            names.directory.reloadAll()
             #expect(first.directory.records(of: "demo.web.stellar").map(\.type) == [.a])
             #expect(first.directory.records(of: "demo.web.0.stellar").last?.value.hasPrefix("node=n2") == true)
             let members = [

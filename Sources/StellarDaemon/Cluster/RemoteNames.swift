@@ -32,7 +32,7 @@ struct RemoteNames: Sendable {
 
     func run(clock: HostClock, logger: Logger) async {
         let news = store.changes(in: Tables.replicas)
-        readAll()
+        directory.reloadAll()
         await withDiscardingTaskGroup { group in
             group.addTask {
                 for await change in news {
@@ -41,7 +41,7 @@ struct RemoteNames: Sendable {
                         for key in entries.compactMap(Tables.replicas.key) {
                             directory.reload(key.child, on: key.parent)
                         }
-                    case .everything: readAll()
+                    case .everything: directory.reloadAll()
                     }
                 }
             }
@@ -60,14 +60,6 @@ struct RemoteNames: Sendable {
         }
         // Nothing would lift the rejection if a node came back while this daemon is stopped.
         await setUnreachable([])
-    }
-
-    func readAll() {
-        var all: [String: [ContainerID: Replica]] = [:]
-        for row in store.rows(in: Tables.replicas) where row.key.parent != own {
-            all[row.key.parent, default: [:]][row.key.child] = row.value.replica
-        }
-        directory.set(others: all)
     }
 
     /// - Returns: Whether any node is down.

@@ -40,7 +40,7 @@ extension DaemonParts {
         let peerWatcher = try cluster.peerWatcher(context, store)
         let trust = StoreTrust(context.configuration, isEncrypted: cluster.keys.keyring != nil)
         // Replicas that ran when the daemon stopped probably still do, so route to them from the start.
-        names.readAll()
+        names.directory.reloadAll()
         runtime.reconciler.announceKnown()
         return [
             StoreService(store: store),

@@ -182,14 +182,10 @@ package final class ServiceDirectory: Sendable {
         state.withLock { $0.replicas.values.joined().compactMap { $0.key.app == app ? $0.value.address : nil } }
     }
 
-    /// Replaces the known replicas of all other nodes with `others`, which is keyed by node name. This node's replicas are
-    /// kept.
-    package func set(others: [String: [ContainerID: Replica]]) {
-        let known = state.withLock { $0.replicas.filter { $0.key != store.node } }
-        for (node, replicas) in known {
-            for id in replicas.keys where others[node]?[id] == nil { set(id, on: node, nil) }
-        }
-        for (node, replicas) in others { for (id, replica) in replicas { set(id, on: node, replica) } }
+    /// Updates the replicas of all other nodes from the store.
+    package func reloadAll() {
+        for (node, replicas) in state.withLock({ $0.replicas }) { for id in replicas.keys { reload(id, on: node) } }
+        for key in store.keys(in: Tables.replicas) { reload(key.child, on: key.parent) }
     }
 
     /// Sets the nodes that are down. Their replicas are removed from DNS and routing, except for the replicas in `kept`.
