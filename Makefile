@@ -21,7 +21,7 @@ help:
 	@echo 'make lab         starts a cluster of N=3 nodes on this machine, for manual testing (root)'
 	@echo 'make lab SERVERS=2  starts bare servers with systemd and sshd instead, and a laptop with sctl (root)'
 	@echo 'make lab-clean   removes the lab'
-	@echo 'make test-unit   runs the unit tests, in about two minutes once built'
+	@echo 'make test-unit   runs the quick unit tests'
 	@echo 'make check       runs lint, unit tests, short simulations and a few end-to-end tests (root)'
 	@echo 'make test        runs every test, with the integration tests on release binaries (root)'
 	@echo 'make test-asan   runs the unit and integration tests with AddressSanitizer (root)'

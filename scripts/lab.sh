@@ -24,7 +24,6 @@ case ${1:-} in
     up)
         [[ ${2:-3} =~ ^[0-9]+$ ]] || fail "N must be a number of nodes, not '$2'"
         scripts/packages.sh build run demo
-        scripts/swift-version.sh
         for product in stellar sctl stellar-log stellar-lab; do
             [ "$product" = stellar-lab ] || [ -z "${STELLAR_PROGRAMS:-}" ] || continue
             scripts/build.sh --product "$product" 8>&-

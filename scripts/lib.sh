@@ -3,7 +3,7 @@
 # Treat compiler warnings as errors (see Package.swift).
 export STELLAR_STRICT=1
 
-# swift_build ARGUMENT...: runs `swift build`. Transparent huge pages make the compiler about 15% faster.
+# swift_build ARGUMENT...: runs `swift build`. Transparent huge pages make the compiler faster.
 # Debug information is slow to build, and backtraces have function names without it.
 swift_build() { GLIBC_TUNABLES=glibc.malloc.hugetlb=1 swift build -debug-info-format none "$@"; }
 

@@ -4,8 +4,9 @@
 #
 #   up [COUNT]        starts the laptop and COUNT (2) new servers: server1 at 203.0.113.7, server2 at 203.0.113.8, and so on
 #   run [COMMAND...]  runs a command on the laptop, such as `ssh root@server1`, or opens a shell there
-#   router COMMAND... runs a program of this machine in the router's network, such as `ip link set server2 down`
-#   cut N, boot N     kills all processes of server N, or starts it again and waits for ssh
+#   router COMMAND... runs a command in the router's network namespace, such as `ip link set server2 down`
+#   cut N             cuts the power of server N, by killing all its processes
+#   boot N            starts or restarts server N, and waits for ssh
 #   down              removes everything except the cached image
 #   image             only builds the image, in .build/servers
 #
@@ -14,8 +15,8 @@
 #   - Docker Hub, with the images nginx and redis. The laptop can push more.
 #   - Let's Encrypt, played by Pebble. The laptop trusts its certificates.
 #
-# SERVERS_DIR holds the files (/var/tmp/stellar-servers). Labs whose directories have different names can run at once. The
-# subdirectory `work` has the same path on the laptop. See `server-image.sh --help` for the users and packages.
+# SERVERS_DIR (/var/tmp/stellar-servers) holds the disks. To run a second set of servers, give it a SERVERS_DIR with a different
+# base name. SERVERS_DIR/work is shared with the laptop. See `server-image.sh --help` for the users and packages.
 set -euo pipefail
 source "$(dirname "$0")/lib.sh"
 help_if_requested "$@"
@@ -196,6 +197,7 @@ down() {
     [ -e "$dir" ] || return 0
     for machine in "$dir"/{server*,laptop,router}; do [ ! -d "$machine" ] || power_off "${machine##*/}"; done
     rm -rf --one-file-system "$dir" "/run/$lab-runc"
+    echo "servers: removed the servers and the laptop"
 }
 
 [ "$(id -u)" = 0 ] || fail "needs root for containers and network namespaces"

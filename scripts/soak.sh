@@ -9,7 +9,6 @@ cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo "soak: needs root for network namespaces and containers; run: sudo make soak" >&2; exit 1; }
 [[ ${1:-10} =~ ^[1-9][0-9]*$ ]] || { echo "soak: SOAK must be a number of minutes, not '$1'" >&2; exit 1; }
 scripts/packages.sh build run test
-scripts/swift-version.sh
 scripts/release.sh
 export STELLAR_WORDPRESS=$PWD/.build/wordpress/unpacked
 rm -rf "$STELLAR_WORDPRESS"

@@ -121,9 +121,10 @@ def check(runner):
 
 def asan(runner):
     require_everything()
-    # LeakSanitizer needs ptrace, which the daemon forbids itself. The other options report aborts and Swift's traps.
-    os.environ["ASAN_OPTIONS"] = "detect_leaks=0:handle_abort=1:handle_sigill=1"
-    build = Build(runner, ".build-asan", ["--sanitize=address"], downloads=[script("scripts/fetch-axe.sh")])
+    options = Path(".build-asan/options.o").resolve()
+    options.parent.mkdir(exist_ok=True)
+    subprocess.check_call(["clang", "-c", "-fPIC", "-o", options, "scripts/asan-options.c"])
+    build = Build(runner, ".build-asan", ["--sanitize=address", "-Xlinker", options], downloads=[script("scripts/fetch-axe.sh")])
     runner.stage("tests with AddressSanitizer", build.suites(skip=[SIMULATIONS]), INTEGRATION_WORKERS)
 
 

@@ -9,7 +9,7 @@ struct Clean: AsyncParsableCommand {
 
     func run() async throws {
         guard lab.present() != nil else {
-            print("lab: nothing to remove")
+            print("lab: no cluster to remove")
             return
         }
         try await lab.clean()

@@ -97,7 +97,7 @@ struct LabTests {
         let names = ["--directory", directory, "--prefix", "lab\(directory.suffix(6))"]
         let lab = BuiltProduct.path("stellar-lab")
         do {
-            #expect(try await ChildProcess.check(lab, ["clean"] + names) == "lab: nothing to remove\n")
+            #expect(try await ChildProcess.check(lab, ["clean"] + names) == "lab: no cluster to remove\n")
             let up = ["up", "--nodes", "2", "--containerd", "shared"] + names
             let printed = try await ChildProcess.check(lab, up)
             for index in 0..<2 {
