@@ -11,6 +11,8 @@ extension StellarClient {
     /// If the endpoint lists several nodes, the first reachable one is used. For an `ssh://` endpoint, this method
     /// starts `ssh` to open a tunnel. `body` runs at most once, and is not retried on another node.
     ///
+    /// On a node, a plaintext endpoint with that node's address uses the daemon's Unix socket if this user may open it.
+    ///
     /// - Parameters:
     ///   - endpoint: The cluster to connect to.
     ///   - configuration: The connection settings. Its `tls` property is replaced with the endpoint's TLS settings.
@@ -33,8 +35,9 @@ extension StellarClient {
         func run(_ endpoint: StellarEndpoint, isLast: Bool) async throws -> Result? {
             var configuration = configuration
             configuration.tls = endpoint.tls
+            let socket = endpoint.tls == nil ? SocketLink.socket(for: endpoint.address) : nil
             let rpc = RPCClient(
-                address: endpoint.address,
+                address: socket ?? endpoint.address,
                 configuration: configuration,
                 eventLoopGroup: eventLoopGroup,
                 logger: logger

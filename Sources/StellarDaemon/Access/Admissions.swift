@@ -50,7 +50,7 @@ final class Admissions: Sendable {
     /// Returns the gossip state of the node with this name, or nil if there is none.
     private let state: @Sendable (String) async -> ClusterMember.State?
     /// Whether a caller is eligible for the admission window (``NearbyHosts``).
-    private let isNear: @Sendable (Caller) -> Bool
+    private let isNear: @Sendable (Caller) async -> Bool
     private let events: EventLog?
     private let clock: HostClock
     private let logger: Logger
@@ -64,7 +64,7 @@ final class Admissions: Sendable {
         mode: DaemonConfiguration.Admission,
         keys: @escaping @Sendable () async -> [GossipKey],
         state: @escaping @Sendable (String) async -> ClusterMember.State?,
-        isNear: @escaping @Sendable (Caller) -> Bool,
+        isNear: @escaping @Sendable (Caller) async -> Bool,
         events: EventLog? = nil,
         clock: HostClock = .system,
         logger: Logger
@@ -224,7 +224,7 @@ final class Admissions: Sendable {
     /// Whether the admission window admits a host. It never admits a known name, because the host would take over that node.
     private func windowAdmits(_ name: String, from caller: Caller) async -> Bool {
         let windows = NearbyHosts.usesPrivateAddresses(caller) ? AccessRecords.Window.allCases : [.manual]
-        guard mode == .window, records.windowEnd(of: windows, now: WallClock.now()) != nil, isNear(caller) else {
+        guard mode == .window, records.windowEnd(of: windows, now: WallClock.now()) != nil, await isNear(caller) else {
             return false
         }
         return await state(name) == nil && !records.knows(node: name, in: identity.own.cluster)

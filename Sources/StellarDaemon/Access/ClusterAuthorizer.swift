@@ -6,7 +6,8 @@ import StellarState
 import StellarSystem
 
 /// The authorizer of a secured cluster. A client with a cluster certificate may call the methods that ``MethodAccess``
-/// allows for its role. Root on this host may call all methods.
+/// allows for its role. Local users are trusted only on the Unix socket: over TCP, root looks the same as root in a
+/// container on the host network.
 ///
 /// This is the only place that decides who may use the API, on both the TCP port and the Unix socket.
 struct ClusterAuthorizer: RPCAuthorizer {
@@ -15,11 +16,6 @@ struct ClusterAuthorizer: RPCAuthorizer {
     var isRevoked: @Sendable (AccessIdentity, RPCPeerCertificate) -> Bool
     /// If nil, the certificate is checked on every call.
     var acceptedNodes: AcceptedNodes?
-    /// Whether an address belongs to a container with root's rights. A gateway address never does, because any user on
-    /// that host can use it.
-    var isTrustedContainer: (@Sendable (IPv4Address) -> Bool)?
-    /// The host group whose members have the `admin` role, if any.
-    var admins: HostGroup?
     var events: EventLog?
     var logger: Logger
 
@@ -54,15 +50,7 @@ struct ClusterAuthorizer: RPCAuthorizer {
     func role(of caller: Caller) -> AccessRole? {
         if case .unix = caller { return caller.identity?.role ?? (caller.user == 0 ? .node : .admin) }
         if case .bearer = caller { return caller.identity?.role }
-        if let role = certifiedRole(of: caller) { return role }
-        guard let ends = caller.ends else { return nil }
-        if let host = HostPort(ends.client).flatMap({ IPv4Address($0.host) }), isTrustedContainer?(host) == true {
-            return .node
-        }
-        // If the kernel cannot identify the connection's owner, root can still use the Unix socket.
-        guard let user = ends.user else { return nil }
-        if user == 0 { return .node }
-        return admins?.contains(user: user) ?? false ? .admin : nil
+        return certifiedRole(of: caller)
     }
 
     private func certifiedRole(of caller: Caller) -> AccessRole? {

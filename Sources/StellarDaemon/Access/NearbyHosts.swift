@@ -5,16 +5,16 @@ import StellarState
 
 /// Decides which callers the admission window applies to: hosts on directly connected networks.
 enum NearbyHosts {
-    /// Whether a caller is on a subnet of the interface that it connected to, and is not a container. A local caller
-    /// must be root, whichever address it uses, because other local users are untrusted.
+    /// Whether a caller is on a subnet of the interface that it connected to, and is not a container. A caller with a
+    /// node's address never is, because it could be any user or container on that node.
     ///
     /// - Parameters:
     ///   - own: This host's addresses.
     ///   - bridge: The bridge of this daemon's containers.
-    static func contain(_ caller: Caller, of own: [AddressDetection.Candidate], excluding bridge: String) -> Bool {
+    ///   - nodes: The `HOST:PORT` of each running node.
+    static func contain(_ caller: Caller, of own: [AddressDetection.Candidate], excluding bridge: String, nodes: [String]) -> Bool {
         guard let ends = caller.ends, let client = address(ends.client) else { return false }
-        if let user = ends.user { return user == 0 }
-        // The kernel cannot always identify the owner of a local connection.
+        guard !nodes.map(address).contains(client) else { return false }
         guard HostPort(ends.client)?.isLoopback == false, !own.contains(where: { $0.address == client }) else {
             return false
         }

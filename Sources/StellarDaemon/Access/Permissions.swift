@@ -34,7 +34,6 @@ struct Permissions: Sendable {
     }
 
     func shown(_ containers: [RuntimeContainer], to caller: Caller) -> [RuntimeContainer] {
-        // Look up the role only once, because it may need a kernel query.
         let isTrusted = role(caller).includes(.deploy)
         return containers.map { isTrusted && caller.covers(Selection($0.id)) ? $0 : $0.withoutSecrets }
     }

@@ -34,6 +34,10 @@ struct APIArea: Sendable {
         _ = try await bind(local, .unix(path: configuration.socketPath)) { "StateDir: \($0.message)" }
         context.resources.add { await local.shutdown(grace: .zero) }
         try openSocket(configuration)
+        if context.identity != nil, let address = HostPort(configuration.grpcAddress) {
+            let link = try SocketLink.create(host: address.host, port: address.port, to: configuration.socketPath)
+            context.resources.add { unlink(link) }
+        }
         return APIArea(service: APIService(servers: [server, local], health: health))
     }
 
@@ -72,7 +76,6 @@ struct APIArea: Sendable {
         var settings = RPCServerConfiguration(tls: tls)
         settings.maxMessageSize = maximumRequest
         settings.requestCheck = RequestCheck()
-        settings.localUser = { try? SocketOwner.user(of: $0.client, connectedTo: $0.server) }
         return settings
     }
 

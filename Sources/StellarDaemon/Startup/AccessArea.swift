@@ -181,7 +181,11 @@ extension AccessParts {
                 mode: context.configuration.admission,
                 keys: { await cluster.keyring.keys },
                 state: { name in await cluster.gossip.members().first { $0.name == name }?.state },
-                isNear: { NearbyHosts.contain($0, of: AddressDetection.candidates(), excluding: bridge) },
+                isNear: { caller in
+                    let nodes = await cluster.gossip.members().filter { [.alive, .suspect].contains($0.state) }
+                    let own = AddressDetection.candidates()
+                    return NearbyHosts.contain(caller, of: own, excluding: bridge, nodes: nodes.map(\.address))
+                },
                 events: events,
                 clock: context.clock,
                 logger: context.logger("access")
@@ -231,7 +235,7 @@ struct AccessControl: Sendable {
             }
             return
         }
-        let members = ClusterAuthorizer(configuration, access, store: cluster.store, events: events, logger: logger)
+        let members = ClusterAuthorizer(access, store: cluster.store, events: events, logger: logger)
         authorizer = members
         // The authorizer has already rejected unauthenticated clients.
         permissions = Permissions(roles: { members.role(of: $0) ?? .view }, policy: context.privilegePolicy)
@@ -241,7 +245,6 @@ struct AccessControl: Sendable {
 
 extension ClusterAuthorizer {
     fileprivate init(
-        _ configuration: DaemonConfiguration,
         _ access: AccessParts,
         store: ReplicatedStore,
         events: EventLog,
@@ -251,12 +254,6 @@ extension ClusterAuthorizer {
             cluster: access.identity.own.cluster,
             isRevoked: { access.credentials.refuses($0, $1) },
             acceptedNodes: AcceptedNodes { store.revision },
-            isTrustedContainer: { address in
-                // Trust only the nodes' subnets. The rest of the container network may belong to other hosts.
-                configuration.containerAccess
-                    && store.subnetClaims.contains { $0.subnet.contains(address) && $0.subnet.gateway != address }
-            },
-            admins: HostGroup(configuration.adminGroup),
             events: events,
             logger: logger
         )

@@ -17,11 +17,10 @@ public enum Caller: Sendable, Hashable {
         public var client: String
         /// The server address that the client connected to, such as `10.0.0.2:9000`.
         public var server: String
-        /// The client's user ID, if the client runs on this host. See ``RPCServerConfiguration/localUser``.
-        public var user: UInt32?
 
-        public init(client: String, server: String, user: UInt32? = nil) {
-            (self.client, self.server, self.user) = (client, server, user)
+        public init(client: String, server: String) {
+            self.client = client
+            self.server = server
         }
     }
 
@@ -53,9 +52,9 @@ public enum Caller: Sendable, Hashable {
         }
     }
 
-    /// The client's user ID, or nil unless the client is known to be a local process.
+    /// The client's user ID, or nil unless the client uses a Unix socket.
     public var user: UInt32? {
-        if case .unix(_, let user) = self { user } else { ends?.user }
+        if case .unix(_, let user) = self { user } else { nil }
     }
 
     public var usesTLS: Bool {

@@ -170,7 +170,7 @@ public final class RPCServer: Sendable {
     ) throws {
         let connection = ServerConnection(
             shared: shared,
-            caller: caller(channel, at: address, shared.configuration),
+            caller: caller(channel, at: address),
             eventLoop: channel.eventLoop
         )
         guard shared.add(connection.mailbox, from: host(of: channel.remoteAddress), calls: connection.openCalls) else {
@@ -205,20 +205,14 @@ public final class RPCServer: Sendable {
     }
 
     /// The client of an accepted connection. The TLS handshake comes later.
-    private static func caller(
-        _ channel: any Channel,
-        at address: RPCAddress,
-        _ configuration: RPCServerConfiguration
-    ) -> Caller {
+    private static func caller(_ channel: any Channel, at address: RPCAddress) -> Caller {
         switch address {
         case .unix(let path):
             let pipeline = channel.pipeline.syncOperations
             let user = try? pipeline.withUnsafeTransportIfAvailable(of: NIOBSDSocket.Handle.self, peerUser(of:))
             return .unix(path: path, user: user.flatMap { $0 })
         case .tcp:
-            var ends = Caller.Ends(client: text(of: channel.remoteAddress), server: text(of: channel.localAddress))
-            ends.user = configuration.localUser?(ends)
-            return .tcp(ends)
+            return .tcp(Caller.Ends(client: text(of: channel.remoteAddress), server: text(of: channel.localAddress)))
         }
     }
 

@@ -15,10 +15,6 @@ public struct RPCServerConfiguration: Sendable {
     /// An optional check that runs on unary and server-streaming requests before they are decoded.
     public var requestCheck: (any RPCRequestCheck)?
 
-    /// Looks up the user ID behind a new TCP connection, or returns nil if the client is on another host. The closure
-    /// runs on the event loop and must not block.
-    public var localUser: (@Sendable (Caller.Ends) -> UInt32?)?
-
     /// Per-connection and server-wide resource limits.
     public var limits = RPCServerLimits()
 

@@ -32,7 +32,8 @@ struct NearbyHostsTests {
             .init(client: "\(client):41000", server: "\(server):9000", user: user),
             certificate: nil
         )
-        #expect(NearbyHosts.contain(caller, of: Self.own, excluding: "own0") == isNear)
+        #expect(NearbyHosts.contain(caller, of: Self.own, excluding: "own0", nodes: []) == isNear)
+        #expect(!NearbyHosts.contain(caller, of: Self.own, excluding: "own0", nodes: [caller.address]))
     }
 
     @Test(arguments: [

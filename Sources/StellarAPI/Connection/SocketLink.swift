@@ -1,0 +1,66 @@
+import NIOCore
+import StellarPlatform
+import StellarRPC
+
+/// A symbolic link that leads from a daemon's TCP address to its Unix socket.
+///
+/// TCP needs a login, so a client on the node uses the link to reach the same daemon without one. The daemon cannot simply be
+/// asked for its socket: the answer could come through a forwarded port, and name the socket of another cluster.
+package enum SocketLink {
+    /// Only root on the host can create files here.
+    private static let directory = "/run"
+    private static let name = "stellar-api"
+
+    /// The start of a link's name, which ends with the host. An address is unique only within a network namespace.
+    private static func prefix(port: Int) -> String {
+        var namespace = stat()
+        _ = stat("/proc/self/ns/net", &namespace)
+        return "\(name).\(namespace.st_ino).\(port)."
+    }
+
+    private static func names(startingWith prefix: String) -> [String] {
+        ((try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []).filter { $0.hasPrefix(prefix) }
+    }
+
+    /// Creates the link for an address that the caller has bound, and returns its path.
+    package static func create(host: String, port: Int, to socket: String) throws -> String {
+        let link = "\(directory)/\(prefix(port: port))\(host)"
+        // Killed daemons leave their links behind.
+        for old in names(startingWith: "\(name).").map({ "\(directory)/\($0)" }) {
+            let target = try? FileManager.default.destinationOfSymbolicLink(atPath: old)
+            if old == link || target == socket || access(old, F_OK) != 0 { unlink(old) }
+        }
+        try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: socket)
+        return link
+    }
+
+    /// The socket of the daemon at `address`; nil unless it runs on this host and this user may connect.
+    static func socket(for address: RPCAddress) -> RPCAddress? {
+        guard case .tcp(let host, let port) = address else { return nil }
+        let prefix = prefix(port: port)
+        let link = names(startingWith: prefix).first { name in
+            guard access("\(directory)/\(name)", R_OK | W_OK) == 0 else { return false }
+            let bound = String(name.dropFirst(prefix.count))
+            return bound == host || !addresses(servedBy: bound).isDisjoint(with: resolve(host))
+        }
+        return link.map { .unix(path: "\(directory)/\($0)") }
+    }
+
+    private static func addresses(servedBy bound: String) -> Set<String> {
+        guard ["", "0.0.0.0", "::"].contains(bound) else { return resolve(bound) }
+        // Debian gives the host name the address 127.0.1.1, which no interface has.
+        return Set(((try? System.enumerateDevices()) ?? []).compactMap { $0.address?.ipAddress } + ["127.0.1.1"])
+    }
+
+    private static func resolve(_ host: String) -> Set<String> {
+        var list: UnsafeMutablePointer<addrinfo>?
+        guard getaddrinfo(host, nil, nil, &list) == 0, let list else { return [] }
+        defer { freeaddrinfo(list) }
+        let addresses = sequence(first: list.pointee) { $0.ai_next?.pointee }.map { entry in
+            var text = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
+            getnameinfo(entry.ai_addr, entry.ai_addrlen, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST)
+            return String(decoding: text.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
+        }
+        return Set(addresses)
+    }
+}
