@@ -70,7 +70,7 @@ facts() {
 
 # Checks for binaries, not packages, because installing Debian's containerd would remove Docker's containerd and Docker.
 missing_packages() {
-    for pair in caddy:caddy containerd:containerd iptables:iptables ping:iputils-ping rsync:rsync runc:runc tini:tini \
+    for pair in bwrap:bubblewrap caddy:caddy containerd:containerd iptables:iptables ping:iputils-ping rsync:rsync runc:runc tini:tini \
         wg:wireguard-tools zstd:zstd; do
         has "${pair%:*}" || echo "${pair#*:}"
     done

@@ -135,6 +135,7 @@ struct HostExaminer: Sendable {
             ("runc", host, "apt-get install runc"), ("iptables", host, "apt-get install iptables"),
             ("bridge (CNI plugin)", plugins, debian), ("loopback (CNI plugin)", plugins, debian),
             (Self.proxy, host, "apt-get install caddy; systemctl disable --now caddy"),
+            ("bwrap (to read and delete volumes safely)", "/usr/bin:/bin", "apt-get install bubblewrap"),
             (Self.rsync, "/usr/bin:/bin", "apt-get install rsync"),
             (Self.zstd, "/usr/bin:/bin", "apt-get install zstd"),
         ].map { name, folders, remedy in

@@ -27,7 +27,7 @@ enum Confinement {
         perf_event_open process_vm_readv process_vm_writev ptrace
         add_key keyctl request_key
         acct bpf io_uring_enter io_uring_register io_uring_setup lookup_dcookie modify_ldt open_by_handle_at
-        pivot_root quotactl quotactl_fd syslog userfaultfd vm86 vm86old
+        quotactl quotactl_fd syslog userfaultfd vm86 vm86old
         """.split(whereSeparator: \.isWhitespace).map(String.init)
 
     /// Set in the environment of the confined process.

@@ -152,7 +152,7 @@ struct VolumeDisk: Sendable {
     func abandonStaging(token: String?) throws -> [String] {
         try rescueDisplaced()
         return try VolumeFolders.names(in: folders.staging).filter { token == nil || $0 == token }
-            .map { "\(folders.staging)/\($0)" }
+            .map { "\(folders.staging)/\($0)" } + folders.abandonedTransfers(token: token)
     }
 
     // MARK: Steps

@@ -10,7 +10,14 @@ package enum SystemCallBan {
     /// skipped.
     ///
     /// - Returns: 0 or an `errno` value. EINVAL means that the kernel does not support seccomp filters.
-    package static func install(_ names: [String]) -> Int32 {
+    package static func install(_ names: [String]) -> Int32 { withFilter(names) { seccomp_load($0) } }
+
+    /// Writes the same filter to a file as a BPF program, for another process to install.
+    static func export(_ names: [String], to descriptor: Int32) -> Int32 {
+        withFilter(names) { seccomp_export_bpf($0, descriptor) }
+    }
+
+    private static func withFilter(_ names: [String], _ body: (scmp_filter_ctx) -> Int32) -> Int32 {
         guard let filter = seccomp_init(SCMP_ACT_ALLOW) else { return ENOMEM }
         defer { seccomp_release(filter) }
         let refusal = failing | UInt32(EPERM)
@@ -22,6 +29,6 @@ package enum SystemCallBan {
             // A negative number means that the call exists only on other architectures.
             if number >= 0 { result = seccomp_rule_add_array(filter, refusal, number, 0, nil) }
         }
-        return result == 0 ? -seccomp_load(filter) : -result
+        return result == 0 ? -body(filter) : -result
     }
 }

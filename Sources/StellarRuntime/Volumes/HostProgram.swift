@@ -1,7 +1,7 @@
 import NIOCore
 import StellarSystem
 
-/// Runs the host's file utilities, which handle trees of any depth and every kind of file.
+/// Runs the host's programs. Use ``Sandbox`` for any that reads what a container or a client wrote.
 enum HostProgram {
     struct End {
         var status: Int32
@@ -50,31 +50,7 @@ enum HostProgram {
     private static let maximumOutput = 8 << 20
     private static let maximumReasons = 3
 
-    static func run(_ name: String, _ arguments: [String], input: [UInt8] = []) async throws -> End {
-        try await run(name, command: [try path(of: name)] + arguments, input: input)
-    }
-
-    /// Runs a binary with its standard input and output connected to `pipes`.
-    static func run(_ name: String, _ arguments: [String], pipes: Pipes) async throws -> End {
-        defer { pipes.processExited() }
-        let script = "exec \"$@\" <\(pipes.input.path) >\(pipes.output.path)"
-        return try await run(name, command: ["/bin/sh", "-c", script, "sh", try path(of: name)] + arguments, input: [])
-    }
-
-    /// Runs a binary, and passes its output to `body` as it arrives.
-    static func read(
-        _ name: String,
-        _ arguments: [String],
-        _ body: (ByteBuffer) async throws -> Void
-    ) async throws -> End {
-        let pipes = try await Pipes()
-        defer { pipes.close() }
-        async let end = run(name, arguments, pipes: pipes)
-        while let bytes = try await pipes.output.next() { try await body(bytes) }
-        return try await end
-    }
-
-    private static func path(of name: String) throws -> String {
+    static func path(of name: String) throws -> String {
         guard let path = ProgramSearch.path(of: name, in: folders) else {
             throw SpecError(description: "\(name) is not installed in \(folders); install it (see: stellar doctor)")
         }

@@ -1,3 +1,4 @@
+import Glibc
 package import NIOCore
 package import StellarCore
 
@@ -67,30 +68,64 @@ extension VolumeFolders {
     ) async throws {
         let copy = data(id)
         let (target, hasCopy) = try await Self.blocking { (try stage(id, token: token), Self.isDirectory(copy)) }
-        var options = step.options
+        func rsync(into target: String, _ options: [String] = [], in sandbox: Sandbox) async throws {
+            // -e lists the client's protocol features, here those of rsync 3.2 without incremental recursion.
+            let arguments = ["--server", "-e.LsfxCIvu"] + step.options + options + [".", "\(target)/"]
+            let pipes = try await HostProgram.Pipes()
+            defer { pipes.close() }
+            async let end = sandbox.run("rsync", arguments, pipes: pipes)
+            // If the input fails, rsync sees its end and reports the error.
+            async let _ = try? pipes.feed(input)
+            while let bytes = try await pipes.output.next() { try await output(bytes) }
+            let result = try await end
+            guard step.accepts(status: result.status) else { throw SpecError(description: result.reason) }
+        }
         switch step {
         case .listLinked: return try await list(in: copy, ["-links", "+1"], output)
         case .flush:
             try await Self.blocking { try Self.flush(target) }
             return try await list(in: target, ["-links", "1", "-size", "+1M"], output)
-        case .copyChanged: if hasCopy { options += ["--copy-dest", copy] }
-        case .copyRest, .copyRestByChecksum: if hasCopy { options += ["--link-dest", copy] }
-        case .overwrite, .replace, .finish: break
+        case .copyChanged where hasCopy:
+            try await rsync(into: target, ["--copy-dest", copy], in: Sandbox(writable: [target], readable: [copy]))
+        case .copyRest where hasCopy, .copyRestByChecksum where hasCopy:
+            // Hard links cannot cross mounts, so both trees must be in one directory that holds no other volume.
+            let incoming = "\(home(id))/\(Self.incomingPrefix)\(token)"
+            try await Self.moving(target, to: incoming) {
+                try await rsync(into: incoming, ["--link-dest", copy], in: Sandbox(writable: [home(id)]))
+            }
+        default: try await rsync(into: target, in: Sandbox(writable: [target]))
         }
-        // -e lists the client's protocol features, here those of rsync 3.2 without incremental recursion.
-        let arguments = ["--server", "-e.LsfxCIvu"] + options + [".", "\(target)/"]
-        let pipes = try await HostProgram.Pipes()
-        defer { pipes.close() }
-        async let end = HostProgram.run("rsync", arguments, pipes: pipes)
-        // If the input fails, rsync sees its end and reports the error.
-        async let _ = try? pipes.feed(input)
-        while let bytes = try await pipes.output.next() { try await output(bytes) }
-        let result = try await end
-        guard step.accepts(status: result.status) else { throw SpecError(description: result.reason) }
+    }
+
+    private static let incomingPrefix = "incoming-"
+
+    /// The staged data that interrupted transfers have left in the directories of volumes. Blocking.
+    ///
+    /// - Parameter token: nil for all transfers.
+    package func abandonedTransfers(token: String?) throws -> [String] {
+        try Self.names(in: directory).compactMap { VolumeID($0) }.map(home).flatMap { home in
+            ((try? Self.names(in: home)) ?? []).filter { $0.hasPrefix(Self.incomingPrefix + (token ?? "")) }
+                .map { "\(home)/\($0)" }
+        }
+    }
+
+    /// Moves a directory to another place while `body` runs. It comes back even if the parent of that place is renamed.
+    private static func moving(_ path: String, to place: String, _ body: () async throws -> Void) async throws {
+        let name = place.pathParts.last ?? ""
+        let parent = open(String(place.dropLast(name.count)), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+        defer { close(parent) }
+        guard renameat(AT_FDCWD, path, parent, name) == 0 else { throw failure("move", path) }
+        do {
+            try await body()
+        } catch {
+            renameat(parent, name, AT_FDCWD, path)
+            throw error
+        }
+        guard renameat(parent, name, AT_FDCWD, path) == 0 else { throw failure("move", place) }
     }
 
     private func list(in folder: String, _ tests: [String], _ output: ByteSink) async throws {
-        let end = try await HostProgram.read("find", [folder, "-type", "f"] + tests + ["-printf", "%P\\0"], output)
+        let end = try await Sandbox(readable: [folder]).read("find", [folder, "-type", "f"] + tests + ["-printf", "%P\\0"], output)
         guard end.status == 0 else { throw SpecError(description: end.reason) }
     }
 }

@@ -8,6 +8,7 @@ package import StellarCore
 ///
 ///     VOLUME/data/              the files that containers see
 ///     VOLUME/volume.json        the status of that data
+///     VOLUME/incoming-TOKEN/    staged data, while rsync links its files to those of data/
 ///     .staging/TOKEN/VOLUME/    a volume that is being received, restored or filled
 ///     .trash/ITEM/              a volume that was replaced, moved away or deleted
 package struct VolumeFolders: Sendable {
@@ -109,14 +110,27 @@ package struct VolumeFolders: Sendable {
 
     /// Deletes directories of any depth, even if the calling task is cancelled.
     package static func remove(_ paths: [String], describedAs name: String = "the volume's data") async throws {
-        guard !paths.isEmpty else { return }
-        let end = try await Task { try await HostProgram.run("rm", ["-rf", "--one-file-system", "--"] + paths) }.value
-        guard end.status == 0 else { throw SpecError(description: "cannot delete \(name): \(end.reason)") }
+        func isRemoved(_ path: String) -> Bool { Glibc.remove(path) == 0 || errno == ENOENT }
+        var firstError: (any Error)?
+        for path in paths where !isRemoved(path) {
+            do {
+                guard isDirectory(path) else { throw failure("delete", path) }
+                // In the sandbox the directory is a mount point, so only its contents can be deleted there.
+                let arguments = [path, "-xdev", "-ignore_readdir_race", "-mindepth", "1", "-delete"]
+                let end = try await Task { try await Sandbox(writable: [path]).run("find", arguments) }.value
+                guard end.status == 0 else { throw SpecError(description: "cannot delete \(name): \(end.reason)") }
+                guard isRemoved(path) else { throw failure("delete", path) }
+            } catch {
+                // Another task may have deleted it meanwhile.
+                if !isRemoved(path) { firstError = firstError ?? error }
+            }
+        }
+        if let firstError { throw firstError }
     }
 
     /// The disk space that a volume uses, in bytes.
     package func size(_ id: VolumeID) async throws -> UInt64 {
-        let end = try await HostProgram.run("du", ["-s", "--block-size=1", "--", data(id)])
+        let end = try await Sandbox(readable: [data(id)]).run("du", ["-s", "--block-size=1", "--", data(id)])
         guard let size = end.output.split(separator: "\t").first.flatMap({ UInt64($0) }) else {
             throw SpecError(description: "cannot measure \(id): \(end.reason)")
         }

@@ -20,8 +20,8 @@ package final class VolumeUploader: Sendable {
         var token: String
         /// See ``FileList/Entry/version``.
         var versions: Set<Int>
-        /// The staged files that may be updated in place.
-        var overwritable: Set<[UInt8]> = []
+        /// The staged files that may be updated in place, by ``FileList/Entry/pathHash``.
+        var overwritable: Set<Int> = []
     }
 
     /// The coarsest resolution of file times, plus a margin.
@@ -56,8 +56,8 @@ package final class VolumeUploader: Sendable {
         progress: @escaping @Sendable (UInt64) -> Void
     ) async throws -> UInt64 {
         let route = Route(volume: volume, node: node)
-        let pass = Pass(source: folders.data(volume), receiver: receiver, progress: progress)
-        let files = try await FileList(of: pass.source, isChanging: !isFinal)
+        let files = try await FileList(of: folders.data(volume), isChanging: !isFinal)
+        let pass = Pass(files: files, receiver: receiver, progress: progress)
         if isFinal {
             guard var baseline = unfinished.withLock({ $0.removeValue(forKey: route) }), baseline.token == token else {
                 throw SpecError(description: "volume \(volume) was replaced during the transfer; try again")
@@ -95,7 +95,7 @@ package final class VolumeUploader: Sendable {
         } else {
             // Two names of one file in the copy may be separate files with equal contents by now.
             let linked = try await pass.list(.listLinked)
-            changed += files.entries.filter { $0.isRegular && linked.contains($0.path) }
+            changed += files.entries.filter { $0.isRegular && linked.contains($0.pathHash) }
         }
         let isComplete = try await pass.run(.copyChanged, files: changed)
         try await pass.run(earlier != nil && isComplete ? .copyRest : .copyRestByChecksum)
@@ -103,7 +103,7 @@ package final class VolumeUploader: Sendable {
 
     private func finalPass(_ pass: Pass, files: FileList, since baseline: Baseline) async throws {
         var changed = files.entries.filter { !baseline.versions.contains($0.version) }
-        let split = changed.partition { !$0.isRegular || !baseline.overwritable.contains($0.path) }
+        let split = changed.partition { !$0.isRegular || !baseline.overwritable.contains($0.pathHash) }
         try await pass.run(.overwrite, files: Array(changed[..<split]))
         try await pass.run(.replace, files: Array(changed[split...]))
         try await pass.run(.finish)
@@ -111,13 +111,14 @@ package final class VolumeUploader: Sendable {
 
     /// Runs the steps of one pass, and counts the bytes that they send.
     private final class Pass: Sendable {
-        let source: String
+        private let allFiles: FileList
+        var source: String { allFiles.directory }
         let receiver: any TransferReceiver
         private let progress: @Sendable (UInt64) -> Void
         private let sent = Mutex((bytes: UInt64(0), nextReport: ContinuousClock.now))
 
-        init(source: String, receiver: any TransferReceiver, progress: @escaping @Sendable (UInt64) -> Void) {
-            self.source = source
+        init(files: FileList, receiver: any TransferReceiver, progress: @escaping @Sendable (UInt64) -> Void) {
+            allFiles = files
             self.receiver = receiver
             self.progress = progress
         }
@@ -134,12 +135,26 @@ package final class VolumeUploader: Sendable {
             if isDue { reportProgress() }
         }
 
-        func list(_ step: TransferStep) async throws -> Set<[UInt8]> {
-            let received = Mutex<[UInt8]>([])
+        /// Returns the ``FileList/Entry/pathHash`` of each file that the receiver lists.
+        func list(_ step: TransferStep) async throws -> Set<Int> {
+            let received = Mutex((splitter: RecordSplitter(), hashes: Set<Int>()))
             try await receiver.run(step, input: { nil }) { bytes in
-                received.withLock { $0 += bytes.readableBytesView }
+                try received.withLock { state in
+                    for path in try state.splitter.records(in: bytes) { state.hashes.insert(FileList.hash(ofPath: path)) }
+                }
             }
-            return Set(received.withLock { $0 }.split(separator: 0).map(Array.init))
+            return received.withLock { $0.hashes }
+        }
+
+        private func write(_ files: [FileList.Entry], to pipes: HostProgram.Pipes) async throws {
+            var rest = files[...]
+            try await pipes.feed {
+                var chunk = ByteBuffer()
+                while chunk.readableBytes < 1 << 16, let file = rest.popFirst() {
+                    chunk.writeBytes(allFiles.path(of: file) + [0])
+                }
+                return chunk.readableBytes > 0 ? chunk : nil
+            }
         }
 
         /// Runs rsync on both nodes.
@@ -152,19 +167,16 @@ package final class VolumeUploader: Sendable {
             let pipes = try await HostProgram.Pipes()
             defer { pipes.close() }
             // In place of ssh, this connects rsync to the pipes. It ignores the host and command that rsync appends.
-            let relay =
-                "exec 3<&0 4>\(pipes.output.path) <\(pipes.input.path) 2>/dev/null; cat <&3 >&4 & exec cat 3<&- 4>&-"
+            let relay = "exec 3<&0 <&5 2>/dev/null; cat <&3 >&6 & exec cat 3<&-"
             let selection = files == nil ? [] : ["--files-from=-", "--from0", "--ignore-missing-args"]
             let arguments =
                 step.options + selection
                 + ["--no-inc-recursive", "--blocking-io", "--rsh=sh -c '\(relay)' sh", "\(source)/", "receiver:."]
-            // The prefix keeps rsync from taking a name that starts with # or ; for a comment.
-            let prefix = Array("./".utf8)
-            let names = (files ?? []).flatMap { file -> [UInt8] in prefix + file.path + [0] }
-            async let end = {
-                defer { pipes.processExited() }
-                return try await HostProgram.run("rsync", arguments, input: names)
-            }()
+            let names = try await HostProgram.Pipes()
+            defer { names.close() }
+            async let end = Sandbox(readable: [source]).run("rsync", arguments, pipes: names, channel: pipes)
+            async let _ = try? write(files ?? [], to: names)
+            async let _ = { while (try? await names.output.next()) != nil {} }()
             // If the local rsync never started, its error is the cause of the remote one.
             var remoteError: (any Error)?
             do {
@@ -189,51 +201,5 @@ package final class VolumeUploader: Sendable {
             guard step.accepts(status: result.status) else { throw SpecError(description: result.reason) }
             return result.status != 23
         }
-    }
-}
-
-/// The files of a volume, apart from its directories.
-private struct FileList {
-    struct Entry {
-        /// Relative to the volume. A name need not be UTF-8.
-        var path: [UInt8]
-        var isRegular: Bool
-        /// A hash of the path, inode number and change time. It is only valid within this process.
-        var version: Int
-    }
-
-    var entries: [Entry] = []
-    /// Disk space in bytes.
-    var size: UInt64 = 0
-    /// The latest change time, in seconds since 1970.
-    var newestChange = 0
-
-    /// - Parameter isChanging: ignores errors, because files may vanish. The final pass treats a missed file as changed.
-    init(of folder: String, isChanging: Bool) async throws {
-        var output: [UInt8] = []
-        let end = try await HostProgram.read("find", [folder, "-printf", "%y %b %n %C@ %i %P\\0"]) {
-            output += $0.readableBytesView
-        }
-        guard end.status == 0 || isChanging && !output.isEmpty else { throw SpecError(description: end.reason) }
-        for record in output.split(separator: 0) {
-            let fields = record.split(separator: UInt8(ascii: " "), maxSplits: 5, omittingEmptySubsequences: false)
-            guard fields.count == 6 else { throw SpecError(description: "cannot read the list of files in \(folder)") }
-            let bytes = UInt64(Self.number(fields[1])) * 512
-            guard fields[0].first != UInt8(ascii: "d") else {
-                size += bytes
-                continue
-            }
-            size += bytes / UInt64(max(Self.number(fields[2]), 1))
-            newestChange = max(newestChange, Self.number(fields[3]))
-            var hasher = Hasher()
-            record[fields[3].startIndex...].withUnsafeBytes { hasher.combine(bytes: $0) }
-            let isRegular = fields[0].first == UInt8(ascii: "f")
-            entries.append(Entry(path: Array(fields[5]), isRegular: isRegular, version: hasher.finalize()))
-        }
-    }
-
-    /// The integer part of a decimal number.
-    private static func number(_ text: ArraySlice<UInt8>) -> Int {
-        Int(String(decoding: text.prefix { $0 != UInt8(ascii: ".") }, as: UTF8.self)) ?? 0
     }
 }

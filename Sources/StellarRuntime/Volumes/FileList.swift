@@ -1,0 +1,136 @@
+import Glibc
+import NIOCore
+
+/// The files of a volume.
+///
+/// It stores names instead of paths, because the paths of a small tree with deep directories can add up to gigabytes.
+struct FileList {
+    struct Entry {
+        /// The index of its directory; nil at the top of the volume.
+        fileprivate var parent: Int32?
+        var isRegular: Bool
+        fileprivate var pathLength: Int16
+        /// Its bytes in `names`. A name need not be UTF-8.
+        fileprivate var name: Range<Int>
+        /// A hash of the path. It is only valid within this process.
+        var pathHash: Int
+        /// A hash of the path, inode number and change time. It is only valid within this process.
+        var version: Int
+    }
+
+    let directory: String
+    /// Everything except directories.
+    private(set) var entries: [Entry] = []
+    /// Disk space in bytes.
+    private(set) var size: UInt64 = 0
+    /// The latest change time, in seconds since 1970.
+    private(set) var newestChange = 0
+
+    private var directories: [Entry] = []
+    private var names: [UInt8] = []
+    /// The indexes of the directories that find(1) is in, outermost first.
+    private var ancestors: [Int32] = []
+
+    /// About how much memory a transfer needs for each entry, in bytes.
+    private static let entryCost = 128
+
+    /// - Parameter isChanging: ignores errors, because files may vanish. The final pass treats a missed file as changed.
+    init(of directory: String, isChanging: Bool) async throws {
+        self.directory = directory
+        var splitter = RecordSplitter()
+        var hasOutput = false
+        let arguments = [directory, "-printf", "%y %b %n %d %C@:%i %f\\0"]
+        let end = try await Sandbox(readable: [directory]).read("find", arguments) { bytes in
+            hasOutput = true
+            for record in try splitter.records(in: bytes) { try add(record) }
+        }
+        guard end.status == 0 || isChanging && hasOutput else { throw SpecError(description: end.reason) }
+    }
+
+    /// The path in the volume. It starts with `./`, so that rsync does not take a name such as `#a` for a comment.
+    func path(of entry: Entry) -> [UInt8] {
+        sequence(first: entry) { $0.parent.map { directories[Int($0)] } }.reversed().reduce(into: [UInt8(ascii: ".")]) {
+            $0.append(UInt8(ascii: "/"))
+            $0 += names[$1.name]
+        }
+    }
+
+    /// The ``Entry/pathHash`` of a relative path.
+    static func hash(ofPath path: ArraySlice<UInt8>) -> Int { path.split(separator: UInt8(ascii: "/")).reduce(0, hash) }
+
+    private mutating func add(_ record: ArraySlice<UInt8>) throws {
+        let fields = record.split(separator: UInt8(ascii: " "), maxSplits: 5, omittingEmptySubsequences: false)
+        guard fields.count == 6, case let depth = Self.number(fields[3]), depth <= ancestors.count + 1 else {
+            throw SpecError(description: "cannot read the list of files in \(directory)")
+        }
+        let (kind, name) = (fields[0].first, fields[5])
+        let links = kind == UInt8(ascii: "d") ? 1 : max(Self.number(fields[2]), 1)
+        size &+= UInt64(Self.number(fields[1])) &* 512 / UInt64(links)
+        guard depth > 0 else { return }
+
+        ancestors.removeLast(ancestors.count + 1 - depth)
+        let parent = ancestors.last.map { directories[Int($0)] }
+        let pathHash = Self.hash(parent?.pathHash ?? 0, name)
+        let entry = Entry(
+            parent: ancestors.last,
+            isRegular: kind == UInt8(ascii: "f"),
+            pathLength: Int16(clamping: Int(parent?.pathLength ?? 0) + 1 + name.count),
+            name: names.count..<names.count + name.count,
+            pathHash: pathHash,
+            version: Self.hash(pathHash, fields[4])
+        )
+        names += name
+        try checkLimits(adding: entry)
+        if kind == UInt8(ascii: "d") {
+            ancestors.append(Int32(directories.count))
+            directories.append(entry)
+        } else {
+            newestChange = max(newestChange, Self.number(fields[4]))
+            entries.append(entry)
+        }
+    }
+
+    private func checkLimits(adding entry: Entry) throws {
+        guard entry.pathLength < PATH_MAX else {
+            let start = String(decoding: path(of: entry).prefix(60), as: UTF8.self).debugDescription
+            throw SpecError(
+                description: "a path that starts with \(start) is longer than \(PATH_MAX) bytes; shorten or delete it"
+            )
+        }
+        let count = entries.count + directories.count
+        guard names.count + count * Self.entryCost <= Sandbox.memoryLimit else {
+            throw SpecError(
+                description: "this node has too little memory to copy more than \(count) files; "
+                    + "use sctl volumes backup and sctl volumes restore instead"
+            )
+        }
+    }
+
+    private static func hash(_ earlier: Int, _ bytes: ArraySlice<UInt8>) -> Int {
+        var hasher = Hasher()
+        hasher.combine(earlier)
+        bytes.withUnsafeBytes { hasher.combine(bytes: $0) }
+        return hasher.finalize()
+    }
+
+    /// The integer part of a decimal number; 0 if it is negative.
+    private static func number(_ text: ArraySlice<UInt8>) -> Int {
+        max(Int(String(decoding: text.prefix { $0 != UInt8(ascii: ".") }, as: UTF8.self)) ?? 0, 0)
+    }
+}
+
+/// Splits a stream into records that each end with a zero byte.
+struct RecordSplitter {
+    private static let maximumLength = 1 << 16
+    private var unfinished: [UInt8] = []
+
+    /// Returns the records that end in these bytes.
+    mutating func records(in bytes: ByteBuffer) throws -> [ArraySlice<UInt8>] {
+        var records = (unfinished + Array(buffer: bytes)).split(separator: 0, omittingEmptySubsequences: false)
+        unfinished = Array(records.removeLast())
+        guard unfinished.count <= Self.maximumLength else {
+            throw SpecError(description: "the volume has a path that is longer than \(Self.maximumLength) bytes")
+        }
+        return records
+    }
+}

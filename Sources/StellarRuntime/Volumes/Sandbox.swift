@@ -1,0 +1,83 @@
+import CStellarLinux
+import Glibc
+import NIOCore
+
+/// Runs a program that walks a volume, such as rsync or tar, under bubblewrap (bwrap(1)).
+///
+/// A container can replace a directory with a symbolic link while the program reads it. So the program sees only the given
+/// paths and the system's programs and libraries. It has no `/proc` and no network, and cannot see other processes.
+struct Sandbox {
+    /// The paths that the program may change.
+    var writable: [String] = []
+    /// The paths that it may only read. They can be inside writable ones.
+    var readable: [String] = []
+
+    /// The address space of each process, in bytes: a quarter of the node's memory, and at least 256 MiB.
+    static let memoryLimit = max(sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE)) / 4, 256 << 20)
+
+    private static let systemPaths = ["/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64"]
+    /// These preserve all attributes of files. SYS_ADMIN is for extended attributes such as overlayfs's `trusted.*`.
+    private static let capabilities = ["CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "MKNOD", "SETFCAP", "SYS_ADMIN"]
+    /// The other uses of SYS_ADMIN, apart from those that the daemon has banned for all its subprocesses.
+    private static let bannedCalls = [
+        "fanotify_init", "fsconfig", "fsmount", "fsopen", "fspick", "ioctl", "mount", "mount_setattr", "move_mount",
+        "open_tree", "pivot_root", "setns", "umount2", "unshare",
+    ]
+
+    /// Runs a program until it exits.
+    ///
+    /// - Parameters:
+    ///   - pipes: its standard input and output.
+    ///   - channel: a second pair of pipes, as its descriptors 5 (input) and 6 (output).
+    func run(
+        _ name: String,
+        _ arguments: [String],
+        pipes: HostProgram.Pipes? = nil,
+        channel: HostProgram.Pipes? = nil
+    ) async throws -> HostProgram.End {
+        defer { for pair in [pipes, channel] { pair?.processExited() } }
+        let filter = CStellar_memory_file([UInt8](), 0)
+        defer { close(filter) }
+        guard SystemCallBan.export(Self.bannedCalls, to: filter) == 0 else {
+            throw SpecError(description: "cannot create the system call filter for \(name)")
+        }
+        // If the node runs out of memory, the kernel should end this program before any container.
+        var script = "echo 1000 >/proc/self/oom_score_adj; ulimit -v \(Self.memoryLimit >> 10) && exec \"$@\""
+        script += " 7<\(ShimPipe.path(filter))"
+        if let pipes { script += " <\(pipes.input.path) >\(pipes.output.path)" }
+        if let channel { script += " 5<\(channel.input.path) 6>\(channel.output.path)" }
+        let launcher = ["/bin/sh", "-c", script, "sh", try HostProgram.path(of: "bwrap"), "--seccomp", "7"]
+        let command = launcher + options + [try HostProgram.path(of: name)] + arguments
+        let end = try await HostProgram.run(name, command: command, input: [])
+        // bwrap fails with status 1, which for tar would only mean that a file has changed.
+        guard !end.reason.hasPrefix("\(name): bwrap: ") || end.status != 1 else {
+            throw SpecError(description: "cannot start \(end.reason)")
+        }
+        guard end.status <= 128 || end.status == 255 else {
+            throw SpecError(description: "\(name) got signal \(end.status - 128)")
+        }
+        return end
+    }
+
+    /// Runs a program, and passes its output to `body` as it arrives.
+    func read(
+        _ name: String,
+        _ arguments: [String],
+        _ body: (ByteBuffer) async throws -> Void
+    ) async throws -> HostProgram.End {
+        let pipes = try await HostProgram.Pipes()
+        defer { pipes.close() }
+        async let end = run(name, arguments, pipes: pipes)
+        while let bytes = try await pipes.output.next() { try await body(bytes) }
+        return try await end
+    }
+
+    private var options: [String] {
+        var options = ["--unshare-pid", "--unshare-net", "--unshare-ipc", "--unshare-uts", "--cap-drop", "ALL"]
+        if getuid() == 0 { options += Self.capabilities.flatMap { ["--cap-add", "CAP_\($0)"] } }
+        options += Self.systemPaths.flatMap { ["--ro-bind-try", $0, $0] }
+        options += writable.flatMap { ["--bind", $0, $0] }
+        options += readable.flatMap { ["--ro-bind", $0, $0] }
+        return options + ["--dev-bind", "/dev/null", "/dev/null", "--remount-ro", "/", "--chdir", "/", "--"]
+    }
+}
