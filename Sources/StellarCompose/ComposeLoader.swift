@@ -38,6 +38,10 @@ package struct ComposeLoader {
         var project = ComposeProject(name: "", directory: workingDirectory, root: JSONNode(.null))
         // A .env file can name the compose files, whose directory can have another .env file.
         let firstDirectory = directory(of: paths.map(absolute))
+        let named = environment["COMPOSE_FILE", default: ""].split(separator: ":").map { absolute(String($0)) }
+        for chosen in [firstDirectory] + (paths.isEmpty ? named.map(LexicalPath.parent) : []) {
+            files.enterProject(at: chosen)
+        }
         var variables = addingEnvFiles(to: environment, in: firstDirectory, context: context)
         let paths = composeFiles(variables: variables, context: context)
         project.directory = directory(of: paths)
@@ -101,7 +105,10 @@ package struct ComposeLoader {
             return found.first
         }
         while true {
-            if let main = find(Self.defaultNames) { return [main, find(Self.overrideNames)].compactMap { $0 } }
+            if let main = find(Self.defaultNames) {
+ files.enterProject(at: directory)
+ return [main, find(Self.overrideNames)].compactMap { $0 }
+ }
             guard directory != "/" else { break }
             directory = LexicalPath.parent(of: directory)
         }

@@ -98,6 +98,12 @@ package protocol ProjectFiles: Sendable {
     func kind(of path: String) -> ProjectFileKind?
     /// Reads a file. Throws an error whose description says why it is unreadable, or that it has more than `limit` bytes.
     func read(_ path: String, limit: Int) throws -> [UInt8]
+    /// Announces a directory that the user chose as the project's. One that a file chose, with `COMPOSE_FILE`, is not announced.
+    func enterProject(at directory: String)
+}
+
+extension ProjectFiles {
+    package func enterProject(at directory: String) {}
 }
 
 package enum ProjectFileKind: Sendable {

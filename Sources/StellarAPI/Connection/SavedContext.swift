@@ -57,6 +57,11 @@ package struct SavedContext: Sendable {
         return (environmentVariable("XDG_CONFIG_HOME") ?? home).map { "\($0)/stellar" }
     }
 
+    /// The configuration directory, and the one that is used when `XDG_CONFIG_HOME` is not set.
+    package static var possibleFolders: [String] {
+        [folder, environmentVariable("HOME").map { "\($0)/.config/stellar" }].compactMap(\.self)
+    }
+
     private static func read(_ path: String, name: String) -> SavedContext? {
         guard let bytes = try? FileBytes.read(path, limit: LoginFile.maximumBytes) else { return nil }
         let text = String(decoding: bytes, as: UTF8.self)

@@ -39,21 +39,35 @@ struct AppInput: ParsableArguments {
     )
     var envFile: [String] = []
 
+    @Option(
+        help: ArgumentHelp(
+            "Let the project use this file or directory outside its own directory or Git repository. Can be repeated.",
+            valueName: "path"
+        ),
+        completion: .file()
+    )
+    var allowPath: [String] = []
+
     /// Reads the compose project, or each app file. Warnings go to `console`.
     ///
     /// - Parameter volumes: returns the names of the volumes that an app has in the cluster.
     /// - Throws: `Failure` with one message for each error.
     func documents(console: Console, volumes: (String) async throws -> Set<String>) async throws -> [AppDocument] {
-        let files = LocalFiles(standardInput: file.contains("-") ? try read("-", console: console) : [])
+        let standardInput = file.contains("-") ? try read("-", console: console) : []
+        func reader() -> ProjectReader {
+            ProjectReader(allowing: file.filter { $0 != "-" } + envFile + allowPath, standardInput: standardInput) {
+                console.isInteractive && console.confirm($0)
+            }
+        }
         var documents: [AppDocument] = []
         for path in file {
-            let bytes = try path == "-" ? files.standardInput : read(path, console: console)
-            let document = Result { try AppDocument(appFile: bytes, at: path) }
+            let bytes = try path == "-" ? standardInput : read(path, console: console)
+            let document = Result { try AppDocument(appFile: bytes, at: path, reader: reader()) }
             let isNamedCompose = path.split(separator: "/").last?.contains("compose") == true
             if documents.isEmpty, (try? document.get().isCompose) ?? isNamedCompose { break }
             documents.append(try document.get())
         }
-        guard !documents.isEmpty else { return [try await project(files, console: console, volumes: volumes)] }
+        guard !documents.isEmpty else { return [try await project(reader(), console: console, volumes: volumes)] }
         guard projectName == nil, profile.isEmpty, envFile.isEmpty else {
             throw Failure("-p, --profile and --env-file apply only to compose files, and \(file[0]) is an app file")
         }
@@ -70,7 +84,7 @@ struct AppInput: ParsableArguments {
     }
 
     private func project(
-        _ files: LocalFiles,
+        _ files: ProjectReader,
         console: Console,
         volumes: (String) async throws -> Set<String>
     ) async throws -> AppDocument {
@@ -107,6 +121,7 @@ struct AppInput: ParsableArguments {
             root: translation.document,
             directory: project.directory,
             sources: project.sources,
+ reader: files,
             environment: project.environment
         )
     }
@@ -118,6 +133,7 @@ struct AppDocument {
     /// The absolute path of the directory that relative paths are resolved against.
     var directory: String
     var sources: SourceMap
+    var reader: ProjectReader
     /// The environment variables that secrets can read their values from.
     var environment = ProcessInfo.processInfo.environment
 
@@ -130,14 +146,13 @@ struct AppDocument {
         buildsImages: Bool = true
     ) throws -> (request: ApplicationCreateRequest, builds: [ServiceBuilds.Build]) {
         var resolved = self
-        let files = FileUploads(resolving: &resolved.root, in: directory)
-        let secrets = SecretUploads(resolving: &resolved.root, in: directory, variables: environment)
+        let files = FileUploads(resolving: &resolved.root, in: directory, reader: reader)
+        let secrets = SecretUploads(resolving: &resolved.root, in: directory, reader: reader, variables: environment)
         var spec = try resolved.validated()
         let errors = describe(files.errors + secrets.errors)
         guard errors.isEmpty else { throw Failure(errors, status: .badAppFile) }
-        let builds = try ServiceBuilds(resolving: &spec.app, in: directory, isEnabled: buildsImages)
+        let builds = try ServiceBuilds(resolving: &spec.app, in: directory, reader: reader, isEnabled: buildsImages)
         var request = ApplicationCreateRequest(spec)
-        for note in files.notes + secrets.notes + builds.notes { console.note(note.singleLine) }
         request.files = files.uploads
         request.secrets = secrets.uploads
         return (request, builds.builds)
@@ -147,9 +162,9 @@ struct AppDocument {
     /// only where the deploy runs.
     func checkUploads(console: Console) throws {
         var root = root
-        let errors = describe(FileUploads(resolving: &root, in: directory).errors)
+        let errors = describe(FileUploads(resolving: &root, in: directory, reader: reader).errors)
         guard errors.isEmpty else { throw Failure(errors, status: .badAppFile) }
-        for problem in describe(SecretUploads(resolving: &root, in: directory, variables: environment).errors) {
+        for problem in describe(SecretUploads(resolving: &root, in: directory, reader: reader, variables: environment).errors) {
             console.note("warning: \(problem)".singleLine)
         }
     }
@@ -186,7 +201,7 @@ struct AppDocument {
 
 extension AppDocument {
     /// Parses YAML or JSON. The extension decides which; without a known one, text that starts with a bracket is JSON.
-    fileprivate init(appFile bytes: [UInt8], at path: String) throws {
+    fileprivate init(appFile bytes: [UInt8], at path: String, reader: ProjectReader) throws {
         var sources = SourceMap()
         _ = sources.add(path == "-" ? "stdin" : path, bytes)
         let first = bytes.first { !"\u{FEFF} \t\r\n".utf8.contains($0) }
@@ -199,29 +214,12 @@ extension AppDocument {
                 root: try isJSON
                     ? JSONReader.read(bytes, maximumSize: limit) : YAMLReader.read(bytes, maximumSize: limit),
                 directory: "/" + absolute.split(separator: "/").dropLast().joined(separator: "/"),
-                sources: sources
+                sources: sources,
+ reader: reader
             )
+ reader.enterProject(at: directory)
         } catch {
             throw Self.failure(AppFileErrors(error, in: bytes), in: sources)
         }
-    }
-}
-
-/// This machine's files. The path `-` is stdin.
-private struct LocalFiles: ProjectFiles {
-    var standardInput: [UInt8]
-
-    func kind(of path: String) -> ProjectFileKind? {
-        var status = stat()
-        guard stat(path, &status) == 0 else { return nil }
-        guard status.st_mode & S_IFMT == S_IFDIR else { return status.st_mode & S_IFMT == S_IFREG ? .file : .other }
-        // Git cannot store an empty directory, so projects put one of these files into it.
-        let placeholders: Set = [".gitkeep", ".keep", ".gitignore"]
-        let names = try? FileManager.default.contentsOfDirectory(atPath: path)
-        return names.map(placeholders.isSuperset(of:)) == true ? .emptyDirectory : .directory
-    }
-
-    func read(_ path: String, limit: Int) throws -> [UInt8] {
-        try path == "-" ? standardInput : FileBytes.read(path, limit: limit)
     }
 }

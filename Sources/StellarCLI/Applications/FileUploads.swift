@@ -12,18 +12,19 @@ struct FileUploads {
 
     /// The content for the request's `files`.
     private(set) var uploads: [Data] = []
-    private(set) var notes: [String] = []
     private(set) var errors: [Problem] = []
 
     private let directory: String
+    private let reader: ProjectReader
     /// The digest of each source that has been read, by absolute path.
     private var digests: [String: String] = [:]
 
     /// Resolves the files in `document`. Malformed entries are left for the decoder to report.
     ///
     /// - Parameter directory: The absolute path of the project directory.
-    init(resolving document: inout JSONNode, in directory: String) {
+    init(resolving document: inout JSONNode, in directory: String, reader: ProjectReader) {
         self.directory = directory
+        self.reader = reader
         document.updateElements(of: "services") { service in
             service.updateElements(of: "files") { resolve(&$0) }
         }
@@ -47,13 +48,7 @@ struct FileUploads {
     private mutating func digest(of source: String) throws(TreeReader.Problem) -> String {
         let path = LexicalPath.absolute(source, in: directory)
         if let digest = digests[path] { return digest }
-        var reader = TreeReader(source: source, roots: [try TreeReader.realPath(directory, shownAs: directory)])
-        if !(reader.roots + [LexicalPath.absolute(".", in: directory)]).contains(where: { path.isPath(atOrBelow: $0) })
-        {
-            let outside = try TreeReader.realPath(path, shownAs: source)
-            reader.roots.append(outside)
-            notes.append("uploading \(outside), which is outside the project directory")
-        }
+        var reader = TreeReader(source: source, project: reader)
         let bytes = try reader.tree(at: path, shownAs: source).encoded
         let digest = FileTree.digest(of: bytes)
         if !digests.values.contains(digest) {
@@ -86,25 +81,17 @@ private struct TreeReader {
 
     /// The source as the user wrote it.
     let source: String
-    /// The real paths that a link may point into.
-    var roots: [String]
+    let project: ProjectReader
     var size = 0
     var entryCount = 0
 
-    static func realPath(_ path: String, shownAs name: String) throws(Problem) -> String {
-        guard let resolved = path.realPath else { throw .unreadable(name) }
-        return resolved
+    private func realPath(_ path: String, shownAs name: String) throws(Problem) -> String {
+        do { return try project.resolve(path) } catch { throw .unreadable(name, reason: error.description) }
     }
 
     /// - Parameter parents: The real paths of the directories that are being read.
     mutating func tree(at path: String, shownAs name: String, parents: [String] = []) throws(Problem) -> FileTree {
-        let path = try Self.realPath(path, shownAs: name)
-        guard roots.contains(where: { path.isPath(atOrBelow: $0) }) else {
-            throw Problem(
-                message: "\(name) resolves through a symbolic link to \(path), outside the project directory; copy it "
-                    + "into the project, or use that path as the source"
-            )
-        }
+        let path = try realPath(path, shownAs: name)
         guard !parents.contains(path) else { throw .unreadable(name, reason: "its symbolic links form a loop") }
         guard parents.count <= FileTree.maximumDepth else {
             throw .overLimit("\(source) has more than \(FileTree.maximumDepth) levels")

@@ -14,14 +14,13 @@ struct ServiceBuilds {
     }
 
     private(set) var builds: [Build] = []
-    private(set) var notes: [String] = []
 
     /// Takes the `build` fields out of an app, and makes its services use the images that will be pushed.
     ///
     /// - Parameters:
     ///   - directory: the absolute path of the project directory.
     ///   - isEnabled: if false, there are no builds, and a service that names an image uses it like any other service.
-    init(resolving app: inout App, in directory: String, isEnabled: Bool) throws {
+    init(resolving app: inout App, in directory: String, reader: ProjectReader, isEnabled: Bool) throws {
         for (index, service) in app.services.enumerated() {
             guard var settings = service.build else { continue }
             let name = "\(app.name).\(service.name)"
@@ -31,16 +30,7 @@ struct ServiceBuilds {
             app.services[index].build = nil
             if isEnabled || ImageReference(service.image)?.isPushed == true { app.services[index].image = image }
             guard isEnabled else { continue }
-            if !LexicalPath.isRemote(settings.context) {
-                let path = LexicalPath.absolute(settings.context, in: directory)
-                guard let real = path.realPath else {
-                    throw Failure("\(name): its build context \(settings.context) does not exist", status: .badAppFile)
-                }
-                if !real.isPath(atOrBelow: directory.realPath ?? directory) {
-                    notes.append("building \(name) from \(real), which is outside the project directory")
-                }
-                settings.context = real
-            }
+            try Self.resolve(&settings, of: name, in: directory, reader: reader)
             if let other = builds.first(where: { $0.image == image }) {
                 guard other.settings == settings else {
                     let advice = "give the images different names"
@@ -51,6 +41,35 @@ struct ServiceBuilds {
                 }
             } else {
                 builds.append(Build(service: name, image: image, settings: settings))
+            }
+        }
+    }
+
+    /// Checks the paths that the builder will read, and makes a local context absolute.
+    private static func resolve(
+        _ settings: inout ImageBuild,
+        of service: String,
+        in directory: String,
+        reader: ProjectReader
+    ) throws {
+        func resolved(_ path: String, as name: String) throws -> String {
+            do { return try reader.resolve(path) } catch {
+                throw Failure("\(service): cannot read \(name): \(error)", status: .badAppFile)
+            }
+        }
+        guard !LexicalPath.isRemote(settings.context) || reader.kind(of: settings.context) != nil else {
+            guard let file = settings.dockerfile, file.isAbsolutePath || file.pathParts.contains("..") else { return }
+            throw Failure("\(service): its Dockerfile must be inside \(settings.context)", status: .badAppFile)
+        }
+        let context = LexicalPath.absolute(settings.context, in: directory)
+        settings.context = try resolved(context, as: "its build context \(settings.context)")
+        // Builders follow links to these files, but no other links in the context.
+        for file in settings.dockerfile.map({ [$0] }) ?? ["Dockerfile", "dockerfile", "Containerfile"] {
+            let path = file.isAbsolutePath ? file : "\(settings.context)/\(file)"
+            if settings.dockerfile != nil {
+                settings.dockerfile = try resolved(path, as: file)
+            } else if reader.kind(of: path) != nil {
+                _ = try resolved(path, as: file)
             }
         }
     }

@@ -41,15 +41,12 @@ struct ImageTool {
 
     /// Builds an image. The tool's output goes to stderr.
     ///
-    /// - Parameter build: has an absolute path or a URL as its context.
+    /// - Parameter build: has absolute paths, unless its context is a URL.
     func build(_ build: ImageBuild, as tag: String, platform: String) throws {
         var arguments = ["build", "--platform=\(platform)", "--tag=\(tag)"]
         // The OCI format, which is the default of Podman and Buildah, drops HEALTHCHECK.
         if !program.name.hasSuffix("docker") { arguments += ["--layers", "--format=docker"] }
-        if let file = build.dockerfile {
-            let isRelative = build.context.isAbsolutePath && !file.isAbsolutePath
-            arguments.append("--file=" + (isRelative ? "\(build.context)/\(file)" : file))
-        }
+        if let file = build.dockerfile { arguments.append("--file=\(file)") }
         if let target = build.target { arguments.append("--target=\(target)") }
         arguments += build.args.map { "--build-arg=\($0)" }
         // Docker's attestations differ in every build, so an unchanged image would get a new digest.

@@ -6,10 +6,10 @@ import StellarPlatform
 struct SecretUploads {
     /// The values for the request's `secrets`, by name.
     private(set) var uploads: [String: Data] = [:]
-    private(set) var notes: [String] = []
     private(set) var errors: [FileUploads.Problem] = []
 
     private let directory: String
+    private let reader: ProjectReader
     private let variables: [String: String]
 
     /// Resolves the secrets in `document`. Malformed declarations are left for the decoder to report.
@@ -17,8 +17,9 @@ struct SecretUploads {
     /// - Parameters:
     ///   - directory: The absolute path of the project directory.
     ///   - variables: The environment, including a compose project's `.env` file.
-    init(resolving document: inout JSONNode, in directory: String, variables: [String: String]) {
+    init(resolving document: inout JSONNode, in directory: String, reader: ProjectReader, variables: [String: String]) {
         self.directory = directory
+        self.reader = reader
         self.variables = variables
         guard case .object(var fields) = document.value,
             let index = fields.firstIndex(where: { $0.name.lowercased() == "secrets" }),
@@ -54,24 +55,11 @@ struct SecretUploads {
         return Array(value.utf8)
     }
 
-    private mutating func content(ofFile source: String) throws(Unreadable) -> [UInt8] {
-        let path = source.isAbsolutePath ? source : "\(directory)/\(source)"
-        let bytes: [UInt8]
+    private func content(ofFile source: String) throws(Unreadable) -> [UInt8] {
         do {
-            bytes = try FileBytes.read(path, limit: Secret.maximumSize)
+            return try reader.read(source.isAbsolutePath ? source : "\(directory)/\(source)", limit: Secret.maximumSize)
         } catch {
             throw Unreadable(description: "cannot read \(quoted(source)): \(error)")
         }
-        let real = path.realPath ?? path
-        guard !real.isPath(below: directory.realPath ?? directory) else { return bytes }
-        // An untrusted project could otherwise upload the user's keys through a harmless-looking link.
-        guard source.isAbsolutePath || source.pathParts.contains("..") else {
-            let advice = "to upload it, use that path instead"
-            throw Unreadable(
-                description: "\(quoted(source)) links to \(real), outside the project directory; \(advice)"
-            )
-        }
-        notes.append("uploading \(real) as a secret from outside the project directory")
-        return bytes
     }
 }

@@ -134,8 +134,9 @@ struct ApplicationService: Sendable {
 
     private var inspections: [RPCMethodHandler] {
         [
-            .unary(StellarMethods.Application.plan) { (request: ApplicationPlanRequest, _) in
-                try await apps.plan(request)
+            .unary(StellarMethods.Application.plan, checkedBy: permissions) { (request: ApplicationPlanRequest, caller) in
+                if request.hasCreate { try check(AppSpec(request: request.create).app, by: caller) }
+                return try await apps.plan(request)
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),
             .unary(StellarMethods.Application.why) { (request: ApplicationWhyRequest, _) in
                 var response = ApplicationWhyResponse()

@@ -48,6 +48,8 @@ extension CommandPreview {
             notes += (newVolumes[step.slot.id] ?? []).filter { !catalog.exists($0) }.map {
                 "creates empty volume \($0)"
             }
+            let privileges = step.action == .remove ? [] : Requester.current.policy.privileges(of: step.slot.service)
+            if !privileges.isEmpty { notes.append("can control its node: \(privileges.joined(separator: ", "))") }
             let node = views[step.node] ?? .unknown(step.node)
             if !node.isAvailable { notes.append(node.waitingMessage) }
             message.note = notes.joined(separator: "; ")

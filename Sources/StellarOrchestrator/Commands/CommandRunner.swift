@@ -97,6 +97,7 @@ package struct CommandRunner: Sendable {
         allowsEmptyVolumes: Bool = false
     ) async throws -> CommandPreview {
         let current = await latest(command.app)
+        try checks.checkAccess(for: command)
         let command = try SecretCommands(context: context).preview(command, uploading: secrets)
         if let spec = command.newSpec {
             try AppFiles(app: spec.name, store: context.store).contents(of: spec, uploads: files)

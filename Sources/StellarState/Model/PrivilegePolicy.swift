@@ -12,7 +12,7 @@ package struct PrivilegePolicy: Sendable {
 
     /// Describes each setting of `service` that requires the admin role. `Service.privileges` in StellarCore defines the
     /// rules.
-    func privileges(of service: Service) -> [String] { service.privileges(allowedMounts: allowedMounts) }
+    package func privileges(of service: Service) -> [String] { service.privileges(allowedMounts: allowedMounts) }
 
     /// Whether access to the service's containers requires the admin role. Endpoint settings are ignored, because they
     /// configure the proxy and not the container.

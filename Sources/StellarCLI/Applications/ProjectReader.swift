@@ -1,0 +1,82 @@
+import StellarAPI
+import StellarCompose
+import StellarCore
+import StellarPlatform
+import Synchronization
+
+/// Decides which of this machine's files a project may use. Every path that a project file names goes through it.
+///
+/// The path's symbolic links are resolved first. It must then be in the project's directory or Git repository, or the user must
+/// allow it. sctl's own directory, which holds the logins, is always refused.
+final class ProjectReader: ProjectFiles {
+    struct Problem: Error, CustomStringConvertible {
+        var description: String
+    }
+
+    /// The content of the path `-`.
+    private let standardInput: [UInt8]
+    /// The absolute paths from the command line.
+    private let typed: Set<String>
+    /// The real paths that may be read, with everything below them.
+    private let allowed: Mutex<[String]>
+    private let declined = Mutex<Set<String>>([])
+    private let confirm: @Sendable (_ question: String) -> Bool
+
+    /// - Parameter typed: the files and directories that the user named.
+    init(
+        allowing typed: [String] = [],
+        standardInput: [UInt8] = [],
+        confirm: @escaping @Sendable (_ question: String) -> Bool = { _ in false }
+    ) {
+        self.typed = Set(typed.map { LexicalPath.absolute($0, in: FileManager.default.currentDirectoryPath) })
+        allowed = Mutex(typed.compactMap(\.realPath))
+        self.standardInput = standardInput
+        self.confirm = confirm
+    }
+
+    func enterProject(at directory: String) {
+        // With `-f /dev/stdin`, the directory is no project.
+        guard let real = directory.realPath, !real.isKernelPath else { return }
+        let parents = sequence(first: real) { $0 == "/" ? nil : LexicalPath.absolute("..", in: $0) }
+        // Some people keep their home directory in Git. That does not make it part of every project below it.
+        let home = environmentVariable("HOME")?.realPath ?? "/"
+        let repository = parents.first { !home.isPath(atOrBelow: $0) && access("\($0)/.git", F_OK) == 0 }
+        allowed.withLock { $0.append(repository ?? real) }
+    }
+
+    /// Returns the real path of a file or directory, if the project may use it.
+    func resolve(_ path: String) throws(Problem) -> String {
+        guard let real = path.realPath else {
+            // A pipe, such as the shell's <(…), has no real path.
+            let reason = String(cString: strerror(errno))
+            if typed.contains(path) { return path }
+            throw Problem(description: reason)
+        }
+        for own in SavedContext.possibleFolders.compactMap(\.realPath)
+        where real.isPath(atOrBelow: own) || own.isPath(atOrBelow: real) {
+            throw Problem(description: "this would expose \(own), where sctl keeps your logins")
+        }
+        guard !allowed.withLock({ $0.contains { real.isPath(atOrBelow: $0) } }) else { return real }
+        let question = "The project uses \(real), which is outside its directory. Allow it?".singleLine
+        guard !declined.withLock({ $0.contains(real) }), confirm(question) else {
+            declined.withLock { _ = $0.insert(real) }
+            throw Problem(description: "it is outside the project; to use it, add --allow-path \(real.shellQuoted)")
+        }
+        allowed.withLock { $0.append(real) }
+        return real
+    }
+
+    func read(_ path: String, limit: Int) throws -> [UInt8] {
+        try path == "-" ? standardInput : FileBytes.read(resolve(path), limit: limit)
+    }
+
+    func kind(of path: String) -> ProjectFileKind? {
+        var status = stat()
+        guard stat(path, &status) == 0 else { return nil }
+        guard status.st_mode & S_IFMT == S_IFDIR else { return status.st_mode & S_IFMT == S_IFREG ? .file : .other }
+        // Git cannot store an empty directory, so projects put one of these files into it.
+        let placeholders: Set = [".gitkeep", ".keep", ".gitignore"]
+        let names = try? FileManager.default.contentsOfDirectory(atPath: path)
+        return names.map(placeholders.isSuperset(of:)) == true ? .emptyDirectory : .directory
+    }
+}
