@@ -144,7 +144,7 @@ let package = Package(
         library(
             "StellarGateway",
             [
-                "CStellarDashboard", "StellarAPI", "StellarCore", "StellarRPC", "StellarRPCProtobuf", logging, protobuf,
+                "CStellarDashboard", "StellarAPI", "StellarCore", "StellarLimits", "StellarRPC", "StellarRPCProtobuf", logging, protobuf,
                 .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
@@ -176,7 +176,7 @@ let package = Package(
             ] + nio
         ),
         library("StellarNet", ["CStellarLinux", "StellarCore", "StellarSystem", logging] + nio),
-        library("StellarGossip", ["COpenSSL", "StellarSystem", deque, logging] + nio),
+        library("StellarGossip", ["COpenSSL", "StellarLimits", "StellarSystem", deque, logging] + nio),
         // The replicated store. Its transport is injected.
         library("StellarStore", ["StellarStorage", "StellarSystem", logging]),
         // Gossip and stores on simulated networks, disks and clocks.
@@ -192,7 +192,7 @@ let package = Package(
             ] + nio
         ),
         library("StellarRPCProtobuf", ["StellarRPC", protobuf] + nio),
-        library("StellarRPC", ["CNghttp2", "COpenSSL", "StellarPlatform", deque, logging] + nio),
+        library("StellarRPC", ["CNghttp2", "COpenSSL", "StellarLimits", "StellarPlatform", deque, logging] + nio),
         library("StellarStorage", ["CSQLite", "StellarSystem"]),
         // Container log capture. A logger process runs for each container, so this target has no dependencies.
         library("StellarLogs"),
@@ -202,6 +202,7 @@ let package = Package(
         library("StellarYAML", ["CYAML", "StellarCore"]),
         library("StellarCore"),
         library("StellarPlatform"),
+        library("StellarLimits", nio),
 
         // C targets: system libraries, and shims for system calls that Swift cannot make.
         system("CNghttp2", "libnghttp2", apt: "libnghttp2-dev"),

@@ -6,11 +6,11 @@ import NIOCore
 import NIOPosix
 import StellarAPI
 import StellarCore
+import StellarLimits
 package import StellarRPC
+import Synchronization
 
 extension Gateway {
-    /// The connection limit for each listener. Additional clients wait in the kernel's queue.
-    private static let maximumConnections = 256
     private static let idleTimeout = TimeAmount.seconds(30)
     private static let maximumHeaderBytes = 16 << 10
 
@@ -34,9 +34,13 @@ extension Gateway {
         logger: Logger,
         onListening: @escaping @Sendable () async -> Void
     ) async throws {
+        let connections = GatewayConnections()
         let http = HTTP1Channel(
             responder: { (request, writer: consuming ResponseWriter, channel) in
-                try await write(await respond(to: request, on: channel, usesTLS: tls != nil), to: writer, on: channel)
+                let response = await respond(to: request, on: channel, usesTLS: tls != nil)
+                // Only a client with a valid token gets an event stream.
+                if case .events = response.body { connections.markMember(channel) }
+                try await write(response, to: writer, on: channel)
             },
             configuration: .init(
                 idleTimeout: Self.idleTimeout,
@@ -53,11 +57,8 @@ extension Gateway {
             case .unix(let path): .unixDomainSocket(path: path)
             }
         try await Server(
-            childChannelSetup: GatewayChannel(http: http, tls: tls),
-            configuration: .init(
-                address: bindAddress,
-                availableConnectionsDelegate: .maximum(Self.maximumConnections, logger: logger)
-            ),
+            childChannelSetup: GatewayChannel(http: http, tls: tls, connections: connections),
+            configuration: .init(address: bindAddress),
             onServerRunning: { _ in await onListening() },
             eventLoopGroup: MultiThreadedEventLoopGroup.singleton,
             logger: logger
@@ -151,9 +152,11 @@ extension Gateway {
 private struct GatewayChannel: ServerChildChannel {
     var http: HTTP1Channel
     var tls: TLSContextSource?
+    var connections: GatewayConnections
 
     func setup(channel: any Channel, logger: Logger) -> EventLoopFuture<HTTP1Channel.Value> {
         channel.eventLoop.makeCompletedFuture {
+            connections.add(channel)
             // Small reads limit how many pipelined requests are decoded and queued at once.
             try channel.syncOptions?.setOption(.recvAllocator, value: FixedSizeRecvByteBufferAllocator(capacity: 2048))
             try channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
@@ -169,4 +172,36 @@ private struct GatewayChannel: ServerChildChannel {
             value.channel.close(promise: nil)
         }
     }
+}
+
+/// The open connections of one listener.
+private final class GatewayConnections: Sendable {
+    private struct State {
+        var table = ConnectionTable<ObjectIdentifier>(limit: 256)
+        var channels: [ObjectIdentifier: any Channel] = [:]
+    }
+
+    private let state = Mutex(State())
+
+    /// Tracks a connection until it closes. At the limit, this closes another one.
+    func add(_ channel: any Channel) {
+        let id = ObjectIdentifier(channel)
+        let evicted = state.withLock { state -> (any Channel)? in
+            state.channels[id] = channel
+            switch state.table.add(id, from: channel.remoteAddress?.hostKey ?? "", isBusy: { false }) {
+            case .free: return nil
+            case .inPlace(let other): return state.channels[other]
+            case .refused: return channel
+            }
+        }
+        channel.closeFuture.whenComplete { [self] _ in
+            state.withLock { state in
+                state.table.remove(id)
+                state.channels[id] = nil
+            }
+        }
+        evicted?.close(promise: nil)
+    }
+
+    func markMember(_ channel: any Channel) { state.withLock { $0.table.markMember(ObjectIdentifier(channel)) } }
 }

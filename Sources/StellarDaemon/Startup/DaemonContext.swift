@@ -42,7 +42,12 @@ struct DaemonContext: Sendable {
         return controller
     }
 
-    var privilegePolicy: PrivilegePolicy { PrivilegePolicy(allowedMounts: configuration.allowedMounts) }
+    var privilegePolicy: PrivilegePolicy { PrivilegePolicy(allowedMounts: configuration.allowedMounts, gatewayPort: configuration.gatewayPort) }
 
     var helperPrograms: HelperBinaries { HelperBinaries(dataDirectory: configuration.dataDirectory) }
+}
+
+extension DaemonConfiguration {
+    /// nil if the HTTP gateway is off.
+    var gatewayPort: UInt16? { HostPort(gatewayAddress).map { UInt16(clamping: $0.port) } }
 }

@@ -19,7 +19,7 @@ struct NetworkArea: Sendable {
     var portHolder: @Sendable (PublishedPort) -> String? {
         { [network, ownPorts] port in
             let isOwn = ownPorts.contains { $0 == port.transport && port.ports.contains(UInt16(clamping: $1)) }
-            // The daemon's other ports are the HTTP gateway's, which an app may take: MinIO's console has 9001 too.
+            // The daemon's other ports are the HTTP gateway's, which an admin's app may take: MinIO's console has 9001 too.
             if let holder = PortHolder.of(port, gateway: network.subnet?.gateway), isOwn || holder.pid != getpid() {
                 return holder.description
             }
@@ -107,7 +107,8 @@ struct NetworkArea: Sendable {
         return GuardedHost(
             address: IPv4Address(api.host) ?? IPv4Address(0, 0, 0, 0),
             apiPort: UInt16(clamping: api.port),
-            gossipPort: UInt16(clamping: gossip.port)
+            gossipPort: UInt16(clamping: gossip.port),
+ gatewayPort: configuration.gatewayPort
         )
     }
 

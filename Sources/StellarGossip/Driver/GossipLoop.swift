@@ -2,6 +2,7 @@ import Glibc
 internal import Logging
 internal import NIOCore
 internal import NIOPosix
+import StellarLimits
 
 /// Performs I/O for ``MembershipMachine`` and ``Rejoin``. All of its state is confined to one event loop.
 ///
@@ -45,8 +46,9 @@ final class GossipLoop {
     private var dropLog = DropLog()
     /// A separate rate limit per log level, so that a flood of joins cannot suppress a failure.
     private var memberLogs: [Logger.Level: LineLimit] = [:]
-    private var inboundStreams = 0
-    private var keptBytes = 0
+    private var inboundStreams: [ObjectIdentifier: (channel: any Channel, peer: GossipEndpoint)] = [:]
+    private var streamTable = ConnectionTable<ObjectIdentifier>(limit: maximumInboundStreams)
+    private var streamBuffers = BufferBudget<ObjectIdentifier>(limit: maximumKeptBytes)
     private var timer: (at: GossipTime, scheduled: Scheduled<Void>)?
     private var leavePromises: [EventLoopPromise<Void>] = []
     private var hasSentLeave = false
@@ -263,31 +265,42 @@ final class GossipLoop {
 
     // MARK: Inbound streams
 
-    /// - Returns: false if too many streams are open.
-    func acceptStream(from peer: GossipEndpoint) -> Bool {
-        guard machine != nil, inboundStreams < Self.maximumInboundStreams else {
-            dropped(.streamLimit, from: peer)
-            return false
+    /// Admits a stream. At the limit, it closes another one to make room.
+    func acceptStream(_ channel: any Channel, from peer: GossipEndpoint) -> Bool {
+        guard let isMember = machine?.hasMember(at: peer.address) else { return false }
+        let id = ObjectIdentifier(channel)
+        switch streamTable.add(id, from: channel.remoteAddress?.hostKey ?? "", isBusy: { false }) {
+        case .free: break
+        case .inPlace(let other): evictStream(other, .streamLimit)
+        case .refused: return false
         }
-        inboundStreams += 1
+        if isMember { streamTable.markMember(id) }
+        inboundStreams[id] = (channel, peer)
         counters.streamsAccepted += 1
         return true
     }
 
-    /// Adds the bytes of an incomplete message to the buffered total.
+    /// Records the size of a stream's incomplete message. If the total is over the limit, it closes the largest stream.
     ///
-    /// - Returns: Whether the total is still within the limit.
-    func keep(_ bytes: Int) -> Bool {
-        keptBytes += bytes
-        return keptBytes <= Self.maximumKeptBytes
+    /// - Returns: false if this stream is the largest.
+    func keep(_ bytes: Int, for channel: any Channel) -> Bool {
+        guard let largest = streamBuffers.report(ObjectIdentifier(channel), bytes) else { return true }
+        guard largest != ObjectIdentifier(channel) else { return false }
+        evictStream(largest, DropReason(WireError.tooLarge))
+        return true
     }
 
-    func streamEnded(kept: Int) {
-        inboundStreams -= 1
-        keptBytes -= kept
-        // A wrong count would either reject every stream or disable the limit.
-        assert(inboundStreams >= 0 && keptBytes >= 0, "streams are miscounted")
-        assert(inboundStreams > 0 || keptBytes == 0, "\(keptBytes) bytes are kept for no stream")
+    private func evictStream(_ id: ObjectIdentifier, _ reason: DropReason) {
+        guard let (channel, peer) = inboundStreams[id] else { return }
+        dropped(reason, from: peer)
+        channel.close(promise: nil)
+    }
+
+    func streamEnded(_ channel: any Channel) {
+        let id = ObjectIdentifier(channel)
+        inboundStreams[id] = nil
+        streamTable.remove(id)
+        streamBuffers.remove(id)
     }
 
     // MARK: Log

@@ -10,8 +10,6 @@ final class InboundStream: ChannelInboundHandler {
     private var peer: GossipEndpoint?
     private var deadline: Scheduled<Void>?
     private var isCounted = false
-    /// This stream's share of the loop's buffered byte count.
-    private var kept = 0
     /// The message is complete; later bytes are ignored.
     private var isDone = false
 
@@ -22,7 +20,7 @@ final class InboundStream: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         peer = GossipEndpoint(context.remoteAddress)
-        guard let peer, loop.acceptStream(from: peer) else { return context.close(promise: nil) }
+        guard let peer, loop.acceptStream(context.channel, from: peer) else { return context.close(promise: nil) }
         isCounted = true
         // A single deadline covers the whole stream, so that a slow peer cannot keep it open.
         let limit = TimeAmount(loop.configuration.gossip.streamTimeout)
@@ -34,7 +32,7 @@ final class InboundStream: ChannelInboundHandler {
 
     func channelInactive(context: ChannelHandlerContext) {
         deadline?.cancel()
-        if isCounted { loop.streamEnded(kept: kept) }
+        loop.streamEnded(context.channel)
         isCounted = false
     }
 
@@ -42,9 +40,7 @@ final class InboundStream: ChannelInboundHandler {
         guard !isDone, isCounted, let peer else { return }
         do throws(WireError) {
             let message = try assembler.append(unwrapInboundIn(data).readableBytesView)
-            let more = assembler.count - kept
-            kept += more
-            guard loop.keep(more) else { throw .tooLarge }
+            guard loop.keep(assembler.count, for: context.channel) else { throw .tooLarge }
             guard let message else { return }
             isDone = true
             finish(context, response: try loop.respond(to: message, from: peer))

@@ -144,6 +144,9 @@ package struct MembershipMachine: Sendable {
     /// All known nodes, including this one, sorted by name.
     package var members: [Member] { slots.compactMap { $0 }.sorted { $0.name < $1.name } }
 
+    /// Whether a member in any state is on the host with this address.
+    func hasMember(at address: WireAddress) -> Bool { slots.contains { $0?.address.isSameHost(as: address) == true } }
+
     package func member(named name: String) -> Member? { slotOfName[name].map { self[$0] } }
 
     /// Whether an alive or suspected member has this endpoint.

@@ -1,4 +1,5 @@
 import NIOCore
+import StellarLimits
 
 /// Runs a handler and sends the outcome to its connection.
 enum HandlerTask {

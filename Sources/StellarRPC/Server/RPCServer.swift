@@ -1,6 +1,7 @@
 public import Logging
 public import NIOCore
 public import NIOPosix
+import StellarLimits
 import StellarPlatform
 import Synchronization
 
@@ -173,7 +174,7 @@ public final class RPCServer: Sendable {
             caller: caller(channel, at: address),
             eventLoop: channel.eventLoop
         )
-        guard shared.add(connection.mailbox, from: host(of: channel.remoteAddress), calls: connection.openCalls) else {
+        guard shared.add(connection.mailbox, from: channel.remoteAddress?.hostKey ?? "", calls: connection.openCalls) else {
             connection.mailbox.connect(nil)
             shared.logger.warning(
                 "connection refused: too many connections",
@@ -192,16 +193,6 @@ public final class RPCServer: Sendable {
             connection.ended()
             throw error
         }
-    }
-
-    /// Returns the key for per-host limits: an IPv4 address or an IPv6 /64, which one host may own (RFC 6177).
-    private static func host(of address: SocketAddress?) -> String {
-        let text = address?.ipAddress ?? ""
-        var bytes = [UInt8](repeating: 0, count: 16)
-        guard inet_pton(AF_INET6, text, &bytes) == 1 else { return text }
-        // An IPv4 address in an IPv6 one (RFC 4291, section 2.5.5.2).
-        let isMapped = bytes.prefix(10).allSatisfy { $0 == 0 }
-        return (isMapped ? bytes[...] : bytes.prefix(8)).map { String($0, radix: 16) }.joined(separator: ":")
     }
 
     /// The client of an accepted connection. The TLS handshake comes later.

@@ -1,4 +1,5 @@
 package import NIOCore
+import StellarLimits
 
 /// The state machine for one server connection, which tracks calls, enforces limits and handles shutdown.
 ///

@@ -1,4 +1,5 @@
 import Logging
+import StellarLimits
 import Synchronization
 
 /// A server's connection list and the state that its connections share.
@@ -51,6 +52,10 @@ final class ServerShared: Sendable {
         }
         other?.send(.close)
         return isAdded
+    }
+
+    func markMember(_ connection: LoopMailbox<ServerCommand>) {
+        state.withLock { $0.table.markMember(ObjectIdentifier(connection)) }
     }
 
     func remove(_ connection: LoopMailbox<ServerCommand>) {

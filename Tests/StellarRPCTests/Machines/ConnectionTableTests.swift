@@ -1,3 +1,4 @@
+import StellarLimits
 import StellarRPC
 import Testing
 

@@ -1,4 +1,5 @@
 import NIOCore
+import StellarLimits
 import StellarRPC
 import Testing
 
