@@ -31,6 +31,7 @@ extension AppDecoder {
         http.limits = limits(inner)
         http.proxyUpstreamHeaders = headers(inner, "proxy_upstream_headers")
         http.headers = headers(inner, "headers")
+        http.allowedNetworks = allowedNetworks(inner)
         http.users = users(inner)
         http.compresses = reader.bool(inner, "compress") ?? false
         http.directives = directives(inner)
@@ -145,6 +146,34 @@ extension AppDecoder {
         let message = "is longer than \(Self.maximumDirectiveBytes) bytes"
         reader.report(fields.path("caddy"), at: fields.offset("caddy"), message)
         return []
+    }
+
+    private static let maximumNetworks = 256
+
+    private mutating func allowedNetworks(_ fields: DocumentReader.Fields) -> [String] {
+        guard let node = fields.node("allow") else { return [] }
+        let networks = reader.strings(fields, "allow", of: "networks").map(\.text)
+        if case .array(let items) = node.value, !(1...Self.maximumNetworks).contains(items.count) {
+            reader.report(fields.path("allow"), at: node.offset, "must list 1 to \(Self.maximumNetworks) networks")
+        }
+        for network in networks where !Self.isNetwork(network) {
+            let message = "invalid network \(quoted(network)): use an IP address, or a range such as \"10.0.0.0/8\""
+            reader.report(fields.path("allow"), at: node.offset, message)
+        }
+        return networks
+    }
+
+    /// Whether `text` is an IPv4 address or a hexadecimal IPv6 address (RFC 4291, section 2.2), with an optional prefix length.
+    private static func isNetwork(_ text: String) -> Bool {
+        let address = String(text.prefix { $0 != "/" })
+        let length = text.dropFirst(address.count)
+        let isIPv4 = IPv4Address(address) != nil
+        guard length.isEmpty || (0...(isIPv4 ? 32 : 128)).contains(where: { length == "/\($0)" }) else { return false }
+        if isIPv4 { return true }
+        let halves = address.split(separator: "::", omittingEmptySubsequences: false)
+        let groups = halves.filter { !$0.isEmpty }.flatMap { $0.split(separator: ":", omittingEmptySubsequences: false) }
+        return (halves.count == 1 && groups.count == 8 || halves.count == 2 && groups.count < 8)
+            && groups.allSatisfy { (1...4).contains($0.count) && $0.allSatisfy { $0.isASCII && $0.isHexDigit } }
     }
 
     /// The length of a bcrypt hash: a prefix such as `$2a$14$`, and 53 characters.

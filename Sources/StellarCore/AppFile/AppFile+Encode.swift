@@ -111,6 +111,7 @@ extension AppFile {
         if !http.limits.isEmpty { config.add("limits", .string(http.limits)) }
         config.add("proxy_upstream_headers", map: http.proxyUpstreamHeaders)
         config.add("headers", map: http.headers)
+        config.add("allow", strings: http.allowedNetworks)
         config.add("basic_auth", map: http.users)
         if http.compresses { config.add("compress", .bool(true)) }
         config.add("caddy", strings: http.directives)

@@ -136,6 +136,13 @@ extension AppSchema {
         ("proxy_upstream_headers", .stringMap.described("Headers to set in requests to replicas.")),
         ("headers", .stringMap.described("Headers to set in responses.")),
         (
+            "allow",
+            .list(of: .string).described(
+                "The client addresses and networks to serve, such as `203.0.113.0/24`. Others get status 403. "
+                    + "Default: private networks for a private name such as `admin.internal`, and otherwise everyone."
+            )
+        ),
+        (
             "basic_auth",
             .stringMap.described(
                 "Requires HTTP basic authentication. Maps each user name to a bcrypt hash from `caddy hash-password`."

@@ -97,6 +97,7 @@ extension Endpoint {
         visible.path = http.path
         visible.stripsPath = http.stripsPath
         visible.certificate = http.certificate
+        visible.allowedNetworks = http.allowedNetworks
         visible.policy = http.policy
         visible.upstream = http.upstream
         visible.skipsVerification = http.skipsVerification

@@ -69,6 +69,9 @@ extension Endpoint {
         /// The bcrypt password hashes for HTTP basic authentication (RFC 7617), by user name. If empty, no
         /// authentication is required.
         public var users: [String: String] = [:]
+        /// The client networks that the proxy serves, as at most 256 IPv4 or IPv6 addresses or CIDR ranges. If empty, a
+        /// private host name is served only to private networks, and a public one to everyone.
+        public var allowedNetworks: [String] = []
         /// Whether the proxy compresses responses.
         public var compresses = false
         /// Additional Caddyfile directives that run before a request is forwarded, up to 16 KiB in total. They require

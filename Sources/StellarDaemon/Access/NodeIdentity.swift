@@ -11,6 +11,8 @@ struct NodeIdentity: Sendable {
     let own: AccessIdentity
     /// Whether this node created the cluster during this start.
     var isFounder = false
+    /// Whether the identity was created for an existing database, such as a restored one.
+    var hasEarlierState = false
     /// The SHA-256 hash of the node's public key, in hexadecimal.
     let fingerprint: String
     let clock = CertificateClock()

@@ -240,7 +240,8 @@ struct CaddyConfiguration: Sendable, Hashable {
             return JSONNode.route([.subroute(routes)], match: .dictionary([("host", .texts([host.name]))]))
         }
         let name = ProxyNames.name(of: "{http.request.host}", isTLS ? "https" : "http")
-        return listed + challenge + [.route(CaddyReverseProxy(configuration: self, name: name).handlers)]
+        let filter = CaddyClientFilter(configuration: self, refusal: [CaddyPages.healthCheck, CaddyPages.forbidden])
+        return listed + [filter.route(allowing: [])] + challenge + [.route(CaddyReverseProxy(configuration: self, name: name).handlers)]
     }
 
     /// Caddy answers an ACME challenge (RFC 8555, section 8.3) before any route if it knows the order. This route makes the request
@@ -261,6 +262,7 @@ struct CaddyConfiguration: Sendable, Hashable {
         let name = ProxyNames.name(ofRoute: route.place.key, isTLS: options.upstream == .https)
         let proxy = CaddyReverseProxy(configuration: self, name: name, options: options, host: host)
         let directives = route.directives.map { [JSONNode.handler("subroute", [("routes", $0)])] } ?? []
-        return .route(CaddyHandlers(options).all + directives + proxy.handlers, match: match)
+        let filter = CaddyClientFilter(configuration: self).route(allowing: options.allowedNetworks)
+        return .route([.subroute([filter])] + CaddyHandlers(options).all + directives + proxy.handlers, match: match)
     }
 }

@@ -4,7 +4,7 @@ import StellarCore
 enum CaddyPages {
     /// For a host name that no app serves. A load balancer may check `/healthz` with any such name.
     static let unknownHost: [JSONNode] = [
-        .route([healthy], match: .paths(["/healthz"])),
+        healthCheck,
         page(404, "No app serves this host name.", error: "destination_not_found"),
     ]
 
@@ -13,6 +13,7 @@ enum CaddyPages {
         [.subroute([.route([healthy], match: .header("Host", matching: #"^[\d.:]+$"#))])],
         match: .paths(["/healthz"])
     )
+    static let healthCheck = JSONNode.route([healthy], match: .paths(["/healthz"]))
     private static let healthy = response(200, body: "ok\n")
 
     /// Rejects paths with `.` or `..` segments. Caddy chooses a route by the resolved path but forwards the original, so
@@ -22,6 +23,7 @@ enum CaddyPages {
         match: .expression(#"{http.request.uri.path}.matches('[/\\x5c][.][.]?([/\\x5c;]|$)')"#)
     )
 
+    static let forbidden = page(403, "This site is not available from your network.", error: "http_request_denied")
     static let unknownPath = page(404, "No app serves this path.", error: "destination_not_found")
     static let unavailable = page(
         503,

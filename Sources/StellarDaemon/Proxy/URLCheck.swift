@@ -46,7 +46,8 @@ struct URLCheck: Sendable {
                     async let dnsProblem = dnsProblem(of: place.host)
                     let service = desired.app.services.first { "\(desired.app.name).\($0.name)" == route.services[0] }
                     let isUnchecked = service?.healthCheck?.probe == HealthCheck.Probe.none
-                    if !isUnchecked, report.isCertificatePending {
+                    // With `allow`, the proxy may refuse this node.
+                    if !isUnchecked, report.isCertificatePending || !route.options.allowedNetworks.isEmpty {
                         report.response = await responseOfReplica(at: place, using: client)
                     } else if !isUnchecked, case .running = await proxy.status {
                         report.response = await response(from: report.url, isSecure: route.options.tls, using: client)

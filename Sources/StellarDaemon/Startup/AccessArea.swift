@@ -31,7 +31,7 @@ enum AccessArea {
             try? known.renewIfDue(now: known.clock.now, logger)
             return known
         }
-        if access("\(configuration.dataDirectory)/stellar.db", F_OK) == 0 {
+        if hasDatabase(configuration) {
             if let prepared = try await prepared(configuration, logger) { return prepared }
             guard try await wasSecured(configuration, logger) else {
                 try refuseToken(configuration)
@@ -43,6 +43,10 @@ enum AccessArea {
             )
         }
         return try await newIdentity(configuration, logger)
+    }
+
+    private static func hasDatabase(_ configuration: DaemonConfiguration) -> Bool {
+        access("\(configuration.dataDirectory)/stellar.db", F_OK) == 0
     }
 
     /// Rejects `--join` on a node of an open cluster, which would stay open although the operator expects it to be
@@ -124,6 +128,7 @@ enum AccessArea {
         try file.save(given ?? Keyring(GossipKey(using: &random)))
         var identity = try NodeIdentity.found(node: configuration.nodeID, in: configuration.identityPath)
         identity.isFounder = true
+        identity.hasEarlierState = hasDatabase(configuration)
         logger.notice(
             "created a secured cluster; add nodes with --peer, and approve waiting nodes with: sctl cluster admit",
             metadata: ["cluster": "\(identity.own.cluster)"]
