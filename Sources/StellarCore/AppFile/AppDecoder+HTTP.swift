@@ -178,6 +178,8 @@ extension AppDecoder {
 
     /// The length of a bcrypt hash: a prefix such as `$2a$14$`, and 53 characters.
     private static let hashBytes = 60
+    /// The default of `caddy hash-password`. Each further step doubles the CPU time that any visitor can make the proxy spend.
+    private static let maximumHashCost = 14
 
     private mutating func users(_ fields: DocumentReader.Fields) -> [String: String] {
         var users: [String: String] = [:]
@@ -198,6 +200,12 @@ extension AppDecoder {
                 reader.report(place.path, at: place.node.offset, message)
             } else {
                 users[name] = hash
+                // Go's parser takes the two digits at a fixed position, whatever surrounds them.
+                let prefixes = (4...Self.maximumHashCost).map { "$\($0 < 10 ? "0" : "")\($0)$" }
+                guard hash.hasPrefix("$2$") || !prefixes.contains(where: { hash.utf8.dropFirst(3).starts(with: $0.utf8) })
+                else { continue }
+                let message = "the bcrypt cost must be from 4 to \(Self.maximumHashCost); use: caddy hash-password"
+                reader.report(place.path, at: place.node.offset, message)
             }
         }
         return users

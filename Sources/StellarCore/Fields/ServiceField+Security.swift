@@ -59,6 +59,26 @@ extension Service {
     }
 }
 
+extension Resources {
+    /// Half of the kernel's default `pid_max`. With more, one container could keep the node from starting any process.
+    private static let unprivilegedPids: UInt64 = 16_384
+
+    var privileges: [String] {
+        var found: [String] = []
+        if (outOfMemoryScore ?? 0) < 0 { found.append("an oom_score_adj below 0") }
+        if (pids ?? 0) > Self.unprivilegedPids { found.append("a pids limit above \(Self.unprivilegedPids)") }
+        return found
+    }
+}
+
+extension ProcessLimit {
+    /// These let a process run ahead of the daemon. A `nice` limit of 20 allows the normal priority (getrlimit(2)).
+    var privileges: [String] {
+        guard let maximum: UInt64 = ["rtprio": 0, "nice": 20][name], hard > maximum else { return [] }
+        return ["the ulimit \(name) above \(maximum)"]
+    }
+}
+
 // MARK: Secrets
 
 extension Service.Process {

@@ -297,8 +297,7 @@ extension ServiceField {
                 encode: { AppFile.node(of: $0).value }
             ),
             change: .recreatesContainer,
-            role: .adminIf { resources, _ in (resources.outOfMemoryScore ?? 0) < 0 ? ["an oom_score_adj below 0"] : []
-            },
+            role: .adminIf { resources, _ in resources.privileges },
             visibility: .visible
         ),
         ServiceField(
@@ -411,7 +410,7 @@ extension ServiceField {
                 encode: { AppFile.node(of: $0).value }
             ),
             change: .recreatesContainer,
-            role: .deploy,
+            role: .adminIf { limits, _ in limits.flatMap(\.privileges) },
             visibility: .visible
         ),
         ServiceField(

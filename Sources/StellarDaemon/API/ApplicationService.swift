@@ -13,7 +13,8 @@ struct ApplicationService: Sendable {
     var proxy: ProxyService
     var urlCheck: URLCheck
     var ports: PortConfirmation
-    var keyring: KeyringKeeper
+    /// nil in an open cluster.
+    var identity: NodeIdentity?
     /// Returns a description of each problem that this node currently has.
     var problems: @Sendable () async -> [String]
     var permissions = Permissions()
@@ -184,7 +185,7 @@ struct ApplicationService: Sendable {
         try await apps.commands.run(
             command,
             files: request.uploadedFiles(),
-            secrets: SecretInput(values: request.secrets.mapValues(Array.init), clusterKey: await keyring.keys.first),
+            secrets: SecretInput(values: request.secrets.mapValues(Array.init), clusterKey: identity?.secretSeed),
             allowsEmptyVolumes: request.allowEmptyVolumes,
             waitsUntilReady: waitsUntilReady,
             watchesStartup: request.watchStartup,

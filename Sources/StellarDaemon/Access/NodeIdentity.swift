@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import StellarAPI
+import StellarGossip
 import StellarRPC
 import StellarSystem
 import Synchronization
@@ -166,5 +167,13 @@ struct NodeIdentity: Sendable {
         var client = RPCTLSConfiguration.Client(trustRoots: roots, serverURI: nodes, identity: files)
         client.clock = earliestClock
         return client
+    }
+}
+
+extension NodeIdentity {
+    /// The key that generated secrets are derived from. It comes from the CA's key, which every node has from the moment it
+    /// joins. Unlike a gossip key, that is never shown to users or written into a configuration file.
+    var secretSeed: GossipKey? {
+        get throws { GossipKey(Digest.sha256(Array(try authority.key.filter { !$0.isWhitespace }.utf8))) }
     }
 }

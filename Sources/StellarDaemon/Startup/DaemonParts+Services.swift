@@ -98,7 +98,7 @@ extension DaemonParts {
                 localAddresses: AddressDetection.candidates().map(\.address)
             ),
             ports: traffic.portConfirmation,
-            keyring: operations.keyring,
+            identity: context.identity,
             problems: { [problems = context.problems] in await problems.current(.containers) },
             permissions: control.permissions,
             bus: bus

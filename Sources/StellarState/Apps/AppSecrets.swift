@@ -158,7 +158,7 @@ extension StorePort {
 package struct SecretInput: Sendable {
     /// The new values, by name.
     package var values: [String: [UInt8]]
-    /// The primary gossip key; nil in a cluster without one.
+    /// A key that all nodes have, and nobody else. If it is nil, generated values are random.
     package var clusterKey: GossipKey?
     package var random: RandomSource
 
