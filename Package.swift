@@ -144,7 +144,8 @@ let package = Package(
         library(
             "StellarGateway",
             [
-                "CStellarDashboard", "StellarAPI", "StellarCore", "StellarLimits", "StellarRPC", "StellarRPCProtobuf", logging, protobuf,
+                "CStellarDashboard", "StellarAPI", "StellarCore", "StellarLimits", "StellarRPC", "StellarRPCProtobuf",
+                logging, protobuf,
                 .product(name: "AsyncAlgorithms", package: "swift-async-algorithms"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),

@@ -35,7 +35,7 @@ services:
     depends_on: [db]
     stop_grace_period: 1s
     deploy: {replicas: 2}
-    x-ports: ["shop.test:80/https"]
+    x-ports: [{service: http, host: shop.test, port: 80, config: {tls: true, allow: [0.0.0.0/0]}}]
   db:
     build: .
     command:

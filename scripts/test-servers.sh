@@ -92,6 +92,28 @@ END
     eventually has 'disk of server2' laptop curl -fsS -m 10 http://files2.example.com
 }
 
+# The sandbox of the volume commands has to work within the limits of the systemd unit.
+restores_and_moves_a_volume() {
+    cat > "$work/site.yaml" << END
+name: site
+services:
+  web:
+    image: nginx
+    x-ports: ["site.example.com:80/http", "site.internal:80/http"]
+    volumes: ["pages:/usr/share/nginx/html"]
+volumes: {pages: {}}
+END
+    sctl volumes create site.pages --node server1
+    laptop sh -c 'mkdir pages; echo restored > pages/index.html; tar -czC pages . | sctl volumes restore site.pages'
+    sctl deploy -f site.yaml
+    sctl volumes copy site.pages --to server2
+    sctl volumes move site.pages --to server2
+    has restored laptop sh -c 'sctl volumes backup site.pages | tar -xO'
+    eventually has restored laptop curl -fsS -m 10 http://site.example.com
+    refused 403 laptop curl -fsS -m 10 --connect-to ::server1: http://site.internal
+    has server2 on 1 'sctl --addr 203.0.113.7:9000 cluster nodes'
+}
+
 logs_a_crash_and_restarts() {
     on 1 'kill -SEGV $(ps -L -o tid,comm $(systemctl show -P MainPID stellar) | awk "/NIO-/ {print \$1; exit}")'
     eventually has 'SelectableEventLoop.run()' on 1 'journalctl --unit stellar'
@@ -111,7 +133,7 @@ never_crashed() { for number in 1 2; do on $number '! journalctl --unit stellar 
 
 readme() {
     steps sets_up_a_bare_server serves_the_page_over_https adds_a_second_server mounts_each_servers_own_files \
-        comes_back_after_a_server_is_killed never_crashed logs_a_crash_and_restarts
+        restores_and_moves_a_volume comes_back_after_a_server_is_killed never_crashed logs_a_crash_and_restarts
 }
 
 # The installer

@@ -106,9 +106,9 @@ package struct ComposeLoader {
         }
         while true {
             if let main = find(Self.defaultNames) {
- files.enterProject(at: directory)
- return [main, find(Self.overrideNames)].compactMap { $0 }
- }
+                files.enterProject(at: directory)
+                return [main, find(Self.overrideNames)].compactMap { $0 }
+            }
             guard directory != "/" else { break }
             directory = LexicalPath.parent(of: directory)
         }

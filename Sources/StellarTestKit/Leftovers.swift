@@ -40,6 +40,14 @@ enum Leftovers {
         }
     }
 
+    /// Removes the links in `/run` to the sockets of killed daemons.
+    static func removeSocketLinks(into directory: String) {
+        for name in (try? FileManager.default.contentsOfDirectory(atPath: "/run")) ?? [] {
+            let target = try? FileManager.default.destinationOfSymbolicLink(atPath: "/run/\(name)")
+            if name.hasPrefix("stellar-api."), target?.hasPrefix("\(directory)/") == true { unlink("/run/\(name)") }
+        }
+    }
+
     /// Kills the containers in a containerd namespace, and removes their cgroups and runc state, which live outside
     /// containerd's directory.
     static func removeContainers(of namespace: String) async {

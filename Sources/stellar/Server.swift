@@ -230,7 +230,9 @@ struct Server: AsyncParsableCommand {
         )
     )
     var allowedMount: [String] = []
-    @Flag(help: "Let containers reach the nodes' API and gossip ports. They can then run anything on any node.")
+    @Flag(
+        help: "Let containers reach the nodes' API and gossip ports. They still need a login, except with --insecure."
+    )
     var containerAccess = false
     @Flag(help: "Let containers reach the cloud's metadata service (169.254.169.254) and its credentials.")
     var metadataAccess = false

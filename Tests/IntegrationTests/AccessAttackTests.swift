@@ -352,4 +352,72 @@ struct AccessAttackTests {
             try await node.sees([(host, "alive")])
         }
     }
+
+    /// A container on the host network looks the same as these callers.
+    @Test(arguments: [[], ["--agent-addr", "0.0.0.0"]])
+    func localRootIsAStrangerOverTCP(flags: [String]) async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (node, other) = (cluster.nodes[0], cluster.nodes[1])
+            try await cluster.form(flags)
+            let grant = StellarMethods.Access.grant
+            #expect(try await codes([grant], at: "http://\(node.address):9000", from: node, []) == ["\(grant.path) 16"])
+            let sctl = [BuiltProduct.path("sctl"), "cluster", "nodes", "--addr"]
+            for host in [node.address] + (flags.isEmpty ? [] : ["localhost"]) {
+                #expect(try await node.inside(sctl + ["\(host):9000"]).output.contains(other.name))
+            }
+            #expect(try await node.inside(sctl + ["\(other.address):9000"]).status == Self.refused)
+        }
+    }
+
+    @Test func restoredStateKeepsTheAdmissionWindowClosed() async throws {
+        try await StellarCluster.with(2) { cluster in
+            let (node, stranger) = (cluster.nodes[0], cluster.nodes[1])
+            try await node.start()
+            try await eventually("the window opens") {
+                try await node.sctl("cluster", "admission").contains("closed") ? nil : true
+            }
+            try await node.sctl("cluster", "admission", "close")
+            await node.stop()
+            try FileManager.default.removeItem(atPath: "\(node.dataDirectory)/pki")
+            try await node.start()
+            stranger.flags = ["--peer", node.address]
+            try stranger.launch()
+            try await eventually("it waits") { stranger.logs("waiting to be admitted") ? true : nil }
+            #expect(try await node.sctl("cluster", "admission").contains("closed"))
+        }
+    }
+
+    @Test func idleConnectionsKeepNobodyOut() async throws {
+        try await StellarCluster.with(3) { cluster in
+            let (node, joiner, stranger) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            try await node.start()
+            let flood = """
+                import socket, time
+                held = []
+                for turn in range(10**6):
+                    for port in 7946, 9001:
+                        held.append(socket.socket()); held[-1].setblocking(False)
+                        held[-1].connect_ex(("\(node.address)", port))
+                    del held[:-900]
+                    if turn == 450: print("full", flush=True)
+                    time.sleep(0.002 if turn < 450 else 0.02)
+                """
+            let command = Array(stranger.wrapper.dropFirst()) + ["/usr/bin/python3", "-c", flood]
+            let attacker = try BackgroundProcess(stranger.wrapper[0], command, log: stranger.log)
+            defer { attacker.kill() }
+            try await eventually("the listeners are full") { stranger.logs("full") ? true : nil }
+            // A listener that has no room closes the connection at once, or never accepts it.
+            let ask = "exec 3<>/dev/tcp/\(node.address)/7946; printf '\\xff%099d' 0 >&3; head -c 1 <&3 | wc -c"
+            #expect(try await joiner.inside("bash", "-c", ask).output == "1\n")
+            let curl = [
+                "curl", "-sk", "--noproxy", "*", "-m", "60", "-w%{http_code}", "https://\(node.address):9001/v1/apps",
+            ]
+            #expect(try await joiner.inside(curl).output.hasSuffix("401"))
+            joiner.flags = ["--peer", node.address]
+            try await joiner.start()
+            try await eventually("it joins") {
+                try await node.sctl("cluster", "nodes").contains(joiner.name) ? true : nil
+            }
+        }
+    }
 }

@@ -99,7 +99,9 @@ struct ClusterNetworkTests {
             let other = try #require(cluster.nodes.first { $0 !== own })
             let bridge = try await other.inside("ip", "-4", "-brief", "address", "show", "stellar0").output
             let gateway = try #require(bridge.split(separator: " ").dropFirst(2).first?.prefix { $0 != "/" })
-            let ports = [own, other].flatMap { ["\($0.address) 9000", "\($0.address) 7946"] } + ["\(gateway) 9000"]
+            // An open cluster has no HTTP gateway.
+            let numbers = flags.contains("--insecure") ? [9000, 7946] : [9000, 9001, 7946]
+            let ports = [own, other].flatMap { node in numbers.map { "\(node.address) \($0)" } } + ["\(gateway) 9000"]
             /// The ports that the container can connect to.
             func reached() async throws -> [String] {
                 // busybox nc exits with 1 if the connection is refused.

@@ -139,4 +139,23 @@ struct DeployRoleTests {
             #expect(home.logs("Replicas/Exec", "deploy ci"), "\(home.tailOfLog())")
         }
     }
+
+    @Test func dryRunRefusesWhatADeployRefuses() async throws {
+        try await StellarCluster.with(1, containerd: .shared) { cluster in
+            let (image, node) = (try await cluster.push("busybox", .busybox()), cluster.nodes[0])
+            try await node.start()
+            let deployer = try await Deployer(at: node)
+            for (field, name) in [
+                (#""privileged": true"#, "privileged"), (#""ports": ["9001:80"]"#, "port 9001"),
+                (#""ulimits": {"rtprio": 99}"#, "rtprio"), (#""resources": {"pids": 100000}"#, "pids"),
+            ] {
+                let file = try node.file("app.json", shellApp("web", image, "sleep 600", ", \(field)"))
+                for options in [["--dry-run"], []] {
+                    let result = try await deployer.run(["deploy", "-f", file] + options)
+                    #expect(result.status == Self.refused && result.errors.contains(name), "\(result)")
+                }
+                #expect(try await node.sctl("deploy", "-f", file, "--dry-run").contains(name))
+            }
+        }
+    }
 }

@@ -173,12 +173,12 @@ struct ProxyRequestTests {
                     "--interface",
                     address,
                     "-HX-Forwarded-Proto: https",
-                    "-HX-Forwarded-For: 203.0.113.7"
+                    "-HX-Forwarded-For: 203.0.113.7, 10.9.9.9"
                 )
             }
             #expect(
                 try await forward("http://a.test/forwarded", from: "127.0.0.9")
-                    == "a.test https 203.0.113.7, 127.0.0.9 200"
+                    == "a.test https 203.0.113.7, 10.9.9.9, 127.0.0.9 200"
             )
             #expect(try await forward("http://b.test/", from: "127.0.0.9") == " 401")
             #expect(try await forward("http://a.test/", from: "127.0.0.8") == " 308")
@@ -289,6 +289,47 @@ struct ProxyRequestTests {
             // Bit 10 is CAP_NET_BIND_SERVICE.
             for line in ["Uid:\t65525\t65525", "CapPrm:\t0000000000000400", "NoNewPrivs:\t1"] {
                 #expect(status.contains(line), "\(status)")
+            }
+        }
+    }
+
+    @Test func onlyAllowedNetworksAreServed() async throws {
+        let (proxy, stranger, office) = ("127.0.0.9", "203.0.113.7", "198.51.100.7")
+        try await withLab(flags: ["--proxy-trusted-range", "\(proxy)/32"]) { lab in
+            for address in [stranger, office] {
+                _ = try await lab.node.inside("ip", "address", "add", address, "dev", "lo")
+            }
+            try await lab.deploy(
+                "web",
+                [
+                    "admin.internal": #""tls": true"#, "wiki": "", "*.lan": #""compress": true"#, "10.0.0.1": "",
+                    "staff.example.com": #""allow": ["198.51.100.0/24", "2001:db8::/32"]"#, "www.example.com": "",
+                    "open.test": #""allow": ["0.0.0.0/0", "::/0"]"#,
+                ]
+            )
+            try await lab.waitFor("https://admin.internal/")
+            func status(
+                _ url: String,
+                from address: String,
+                _ first: String = "",
+                _ second: String = ""
+            ) async throws -> Substring {
+                let header = "-HX-Forwarded-For:"
+                return try await lab.curl(url, "-dx", "--interface", address, header + first, header + second).suffix(3)
+            }
+            let restricted = ["https://admin.internal/", "http://WIKI./", "http://a.lan/", "http://10.0.0.1/"]
+            for (url, member) in restricted.map({ ($0, "127.0.0.8") }) + [("http://staff.example.com/", office)] {
+                #expect(try await status(url, from: member) == "200", "\(url)")
+                #expect(try await status(url, from: proxy, "\(stranger), \(member)") == "200", "\(url)")
+                #expect(try await status(url, from: stranger) == "403", "\(url)")
+                #expect(try await status(url, from: stranger, member) == "403", "\(url)")
+                #expect(try await status(url, from: proxy, "\(member), \(stranger)") == "403", "\(url)")
+                #expect(try await status(url, from: proxy, member, stranger) == "403", "\(url)")
+                #expect(try await status(url, from: proxy, "\(member), \(stranger), \(proxy)") == "403", "\(url)")
+            }
+            #expect(try await status("http://staff.example.com/", from: "127.0.0.8") == "403")
+            for url in ["http://www.example.com/", "http://open.test/", "http://balancer/healthz"] {
+                #expect(try await status(url, from: stranger) == "200", "\(url)")
             }
         }
     }

@@ -12,8 +12,7 @@ struct RawClientTests {
     private typealias Request = ApplicationCreateRequest
 
     private func withClient(_ host: StellarHost, _ body: (StellarClient) async throws -> Void) async throws {
-        let port = host.address.split(separator: ":").last.flatMap { Int($0) }
-        let client = RPCClient(address: .tcp(host: "127.0.0.1", port: try #require(port)))
+        let client = RPCClient(address: .unix(path: "\(host.stateDirectory)/stellar.sock"))
         do {
             try await body(StellarClient(client))
         } catch {

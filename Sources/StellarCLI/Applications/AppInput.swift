@@ -121,7 +121,7 @@ struct AppInput: ParsableArguments {
             root: translation.document,
             directory: project.directory,
             sources: project.sources,
- reader: files,
+            reader: files,
             environment: project.environment
         )
     }
@@ -164,7 +164,9 @@ struct AppDocument {
         var root = root
         let errors = describe(FileUploads(resolving: &root, in: directory, reader: reader).errors)
         guard errors.isEmpty else { throw Failure(errors, status: .badAppFile) }
-        for problem in describe(SecretUploads(resolving: &root, in: directory, reader: reader, variables: environment).errors) {
+        for problem in describe(
+            SecretUploads(resolving: &root, in: directory, reader: reader, variables: environment).errors
+        ) {
             console.note("warning: \(problem)".singleLine)
         }
     }
@@ -215,9 +217,9 @@ extension AppDocument {
                     ? JSONReader.read(bytes, maximumSize: limit) : YAMLReader.read(bytes, maximumSize: limit),
                 directory: "/" + absolute.split(separator: "/").dropLast().joined(separator: "/"),
                 sources: sources,
- reader: reader
+                reader: reader
             )
- reader.enterProject(at: directory)
+            reader.enterProject(at: directory)
         } catch {
             throw Self.failure(AppFileErrors(error, in: bytes), in: sources)
         }

@@ -171,7 +171,9 @@ extension AppDecoder {
         guard length.isEmpty || (0...(isIPv4 ? 32 : 128)).contains(where: { length == "/\($0)" }) else { return false }
         if isIPv4 { return true }
         let halves = address.split(separator: "::", omittingEmptySubsequences: false)
-        let groups = halves.filter { !$0.isEmpty }.flatMap { $0.split(separator: ":", omittingEmptySubsequences: false) }
+        let groups = halves.filter { !$0.isEmpty }.flatMap {
+            $0.split(separator: ":", omittingEmptySubsequences: false)
+        }
         return (halves.count == 1 && groups.count == 8 || halves.count == 2 && groups.count < 8)
             && groups.allSatisfy { (1...4).contains($0.count) && $0.allSatisfy { $0.isASCII && $0.isHexDigit } }
     }
@@ -202,7 +204,8 @@ extension AppDecoder {
                 users[name] = hash
                 // Go's parser takes the two digits at a fixed position, whatever surrounds them.
                 let prefixes = (4...Self.maximumHashCost).map { "$\($0 < 10 ? "0" : "")\($0)$" }
-                guard hash.hasPrefix("$2$") || !prefixes.contains(where: { hash.utf8.dropFirst(3).starts(with: $0.utf8) })
+                guard
+                    hash.hasPrefix("$2$") || !prefixes.contains(where: { hash.utf8.dropFirst(3).starts(with: $0.utf8) })
                 else { continue }
                 let message = "the bcrypt cost must be from 4 to \(Self.maximumHashCost); use: caddy hash-password"
                 reader.report(place.path, at: place.node.offset, message)

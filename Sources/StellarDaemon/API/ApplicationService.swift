@@ -135,7 +135,8 @@ struct ApplicationService: Sendable {
 
     private var inspections: [RPCMethodHandler] {
         [
-            .unary(StellarMethods.Application.plan, checkedBy: permissions) { (request: ApplicationPlanRequest, caller) in
+            .unary(StellarMethods.Application.plan, checkedBy: permissions) {
+                (request: ApplicationPlanRequest, caller) in
                 if request.hasCreate { try check(AppSpec(request: request.create).app, by: caller) }
                 return try await apps.plan(request)
             }.accepting(requestsUpTo: ApplicationCreateRequest.maximumSize),

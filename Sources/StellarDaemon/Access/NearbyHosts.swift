@@ -12,7 +12,12 @@ enum NearbyHosts {
     ///   - own: This host's addresses.
     ///   - bridge: The bridge of this daemon's containers.
     ///   - nodes: The `HOST:PORT` of each running node.
-    static func contain(_ caller: Caller, of own: [AddressDetection.Candidate], excluding bridge: String, nodes: [String]) -> Bool {
+    static func contain(
+        _ caller: Caller,
+        of own: [AddressDetection.Candidate],
+        excluding bridge: String,
+        nodes: [String]
+    ) -> Bool {
         guard let ends = caller.ends, let client = address(ends.client) else { return false }
         guard !nodes.map(address).contains(client) else { return false }
         guard HostPort(ends.client)?.isLoopback == false, !own.contains(where: { $0.address == client }) else {

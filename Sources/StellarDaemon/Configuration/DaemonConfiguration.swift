@@ -109,7 +109,8 @@ package struct DaemonConfiguration: Sendable, Hashable {
     /// one directory inside another: an app could replace the inner one with a symbolic link.
     /// - Flag: `--allowed-mount`
     package var allowedMounts: [String] = []
-    /// Whether containers may reach the API and gossip ports of nodes. This can let them run anything on any node.
+    /// Whether containers may reach the API and gossip ports of nodes. They still need a login, unless the
+    /// cluster is insecure.
     /// - Flag: `--container-access`
     package var containerAccess = false
     /// Whether containers may reach link-local addresses (169.254.0.0/16). These include the cloud's metadata service

@@ -26,7 +26,12 @@ extension NodeNetwork {
     private func otherNodes(_ stored: [String], like own: GuardedHost) async -> [GuardedHost] {
         let members = await gossip.members()
         let absent = Set(stored).subtracting(members.map(\.name)).compactMap { store.network(of: $0) }.map {
-            GuardedHost(address: $0.address, apiPort: own.apiPort, gossipPort: own.gossipPort, gatewayPort: own.gatewayPort)
+            GuardedHost(
+                address: $0.address,
+                apiPort: own.apiPort,
+                gossipPort: own.gossipPort,
+                gatewayPort: own.gatewayPort
+            )
         }
         let present = members.flatMap { member -> [GuardedHost] in
             guard !member.isSelf, let gossip = HostPort(member.address), let address = IPv4Address(gossip.host) else {
@@ -38,7 +43,7 @@ extension NodeNetwork {
                     address: $0,
                     apiPort: UInt16(clamping: api?.port ?? gossip.port),
                     gossipPort: UInt16(clamping: gossip.port),
- gatewayPort: own.gatewayPort
+                    gatewayPort: own.gatewayPort
                 )
             }
         }

@@ -27,7 +27,9 @@ struct CaddyClientFilter {
 
     private func routes(allowing networks: [String]) -> [JSONNode] {
         let proxies = configuration.trustedProxies
-        guard !configuration.version.resolvesClientAddress else { return [refuse(.not(address("client_ip", networks)))] }
+        guard !configuration.version.resolvesClientAddress else {
+            return [refuse(.not(address("client_ip", networks)))]
+        }
         let direct = refuse(.not(address("remote_ip", networks)))
         guard !proxies.isEmpty else { return [direct] }
         let isForwarded: JSONNode = .dictionary([

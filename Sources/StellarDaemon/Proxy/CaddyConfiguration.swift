@@ -241,7 +241,9 @@ struct CaddyConfiguration: Sendable, Hashable {
         }
         let name = ProxyNames.name(of: "{http.request.host}", isTLS ? "https" : "http")
         let filter = CaddyClientFilter(configuration: self, refusal: [CaddyPages.healthCheck, CaddyPages.forbidden])
-        return listed + [filter.route(allowing: [])] + challenge + [.route(CaddyReverseProxy(configuration: self, name: name).handlers)]
+        return listed + [filter.route(allowing: [])] + challenge + [
+            .route(CaddyReverseProxy(configuration: self, name: name).handlers)
+        ]
     }
 
     /// Caddy answers an ACME challenge (RFC 8555, section 8.3) before any route if it knows the order. This route makes the request

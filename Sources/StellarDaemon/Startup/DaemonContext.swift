@@ -42,7 +42,9 @@ struct DaemonContext: Sendable {
         return controller
     }
 
-    var privilegePolicy: PrivilegePolicy { PrivilegePolicy(allowedMounts: configuration.allowedMounts, gatewayPort: configuration.gatewayPort) }
+    var privilegePolicy: PrivilegePolicy {
+        PrivilegePolicy(allowedMounts: configuration.allowedMounts, gatewayPort: configuration.gatewayPort)
+    }
 
     var helperPrograms: HelperBinaries { HelperBinaries(dataDirectory: configuration.dataDirectory) }
 }

@@ -108,7 +108,7 @@ struct NetworkArea: Sendable {
             address: IPv4Address(api.host) ?? IPv4Address(0, 0, 0, 0),
             apiPort: UInt16(clamping: api.port),
             gossipPort: UInt16(clamping: gossip.port),
- gatewayPort: configuration.gatewayPort
+            gatewayPort: configuration.gatewayPort
         )
     }
 

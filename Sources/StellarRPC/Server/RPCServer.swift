@@ -174,7 +174,8 @@ public final class RPCServer: Sendable {
             caller: caller(channel, at: address),
             eventLoop: channel.eventLoop
         )
-        guard shared.add(connection.mailbox, from: channel.remoteAddress?.hostKey ?? "", calls: connection.openCalls) else {
+        guard shared.add(connection.mailbox, from: channel.remoteAddress?.hostKey ?? "", calls: connection.openCalls)
+        else {
             connection.mailbox.connect(nil)
             shared.logger.warning(
                 "connection refused: too many connections",

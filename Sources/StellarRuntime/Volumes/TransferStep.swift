@@ -125,7 +125,11 @@ extension VolumeFolders {
     }
 
     private func list(in folder: String, _ tests: [String], _ output: ByteSink) async throws {
-        let end = try await Sandbox(readable: [folder]).read("find", [folder, "-type", "f"] + tests + ["-printf", "%P\\0"], output)
+        let end = try await Sandbox(readable: [folder]).read(
+            "find",
+            [folder, "-type", "f"] + tests + ["-printf", "%P\\0"],
+            output
+        )
         guard end.status == 0 else { throw SpecError(description: end.reason) }
     }
 }

@@ -22,7 +22,11 @@ package enum VolumeArchive {
         let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { throw VolumeFolders.failure("read", folder) }
         defer { close(descriptor) }
-        let result = try await Sandbox(readable: [folder]).read("tar", options + ["-cf", "-", "--sparse", "-C", folder, "."], body)
+        let result = try await Sandbox(readable: [folder]).read(
+            "tar",
+            options + ["-cf", "-", "--sparse", "-C", folder, "."],
+            body
+        )
         // Status 1 means that a file changed while it was read.
         guard result.status <= 1 else { throw Failure(description: result.reason) }
         var before = stat()
@@ -68,7 +72,11 @@ package enum VolumeArchive {
     private static func unpackTar(into folder: String, _ next: () async throws -> ByteBuffer?) async throws -> Bool {
         let pipes = try await HostProgram.Pipes()
         defer { pipes.close() }
-        async let end = Sandbox(writable: [folder]).run("tar", options + ["-xpf", "-", "--same-owner", "-C", folder], pipes: pipes)
+        async let end = Sandbox(writable: [folder]).run(
+            "tar",
+            options + ["-xpf", "-", "--same-owner", "-C", folder],
+            pipes: pipes
+        )
         var marker = EndMarker()
         var hasEnded = false
         func bytes() async throws -> ByteBuffer? {

@@ -140,7 +140,9 @@ package final class VolumeUploader: Sendable {
             let received = Mutex((splitter: RecordSplitter(), hashes: Set<Int>()))
             try await receiver.run(step, input: { nil }) { bytes in
                 try received.withLock { state in
-                    for path in try state.splitter.records(in: bytes) { state.hashes.insert(FileList.hash(ofPath: path)) }
+                    for path in try state.splitter.records(in: bytes) {
+                        state.hashes.insert(FileList.hash(ofPath: path))
+                    }
                 }
             }
             return received.withLock { $0.hashes }

@@ -229,7 +229,7 @@ extension Endpoint.HTTP {
 
     /// Whether the endpoint's settings can deny a request. Custom Caddy directives count, because they may add
     /// authentication.
-    package var restrictsAccess: Bool { !users.isEmpty || !directives.isEmpty }
+    package var restrictsAccess: Bool { !users.isEmpty || !allowedNetworks.isEmpty || !directives.isEmpty }
 
     /// The request body limit in bytes, parsed from ``limits`` (such as `10MB`).
     package var maximumBodyBytes: UInt64? { limits.isEmpty ? nil : try? HumanSize.parse(limits) }

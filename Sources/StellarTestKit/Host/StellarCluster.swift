@@ -194,6 +194,7 @@ package final class StellarCluster: Sendable {
         for namespace in namespaces { await Leftovers.removeContainers(of: namespace) }
         // Container network namespaces are mounted under the state directory, which is itself a mount.
         Leftovers.unmountAll(below: directory)
+        Leftovers.removeSocketLinks(into: directory)
         for node in nodes { await node.removeTunnel() }
         for namespace in nodes.map(\.namespace) + [hub] {
             _ = try? await ChildProcess.run("ip", ["netns", "delete", namespace])

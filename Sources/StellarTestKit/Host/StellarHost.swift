@@ -211,6 +211,7 @@ package final class StellarHost {
         _ = try? await ChildProcess.run("ip", ["link", "delete", bridge])
         // Network namespaces are mounted under the state directory, which is itself a mount.
         Leftovers.unmountAll(below: directory)
+        Leftovers.removeSocketLinks(into: directory)
         await removeRules()
     }
 

@@ -16,7 +16,11 @@ import Testing
             let files = sources.enumerated().map { "\"\($1):/f\($0)\"" }.joined(separator: ",")
             let text = #"{"name": "a", "services": [{"name": "b", "image": "c", "files": [\#(files)]}]}"#
             var document = try AppFile.document(Array(text.utf8))
-            let uploads = FileUploads(resolving: &document, in: "\(directory)/p")
+            let uploads = FileUploads(
+                resolving: &document,
+                in: "\(directory)/p",
+                reader: ProjectReader(allowing: ["\(directory)/p"])
+            )
             return (uploads, try AppSpec(document).app.services[0].files)
         }
     }
@@ -33,23 +37,17 @@ import Testing
                 FileTree.Entry(name: "link", tree: .file(mode: 0o750, bytes: [97])),
             ]
         )
-        #expect(result.errors.isEmpty && result.notes.isEmpty)
+        #expect(result.errors.isEmpty)
         #expect(result.uploads.map { Array($0) } == [tree.encoded])
         let digest = FileTree.digest(of: tree.encoded)
         #expect(files.map(\.digest) == [digest, digest])
     }
 
-    @Test func reportsSourceOutsideProject() async throws {
-        let (result, _) = try await uploads(of: ["../p2/a"], after: "mkdir ../p2; touch ../p2/a")
-        #expect(result.uploads.count == 1 && result.errors.isEmpty)
-        #expect(result.notes.first?.hasSuffix("/p2/a, which is outside the project directory") == true)
-    }
-
     @Test(arguments: [
-        ("d", "ln -s /etc/passwd d", "symbolic link to /etc/passwd, outside the project"),
-        ("d/passwd", "ln -s /etc d", "symbolic link to /etc/passwd, outside the project"),
-        ("d", "mkdir d; touch ../key; ln -s ../../key d/k", "d/k resolves through a symbolic link"),
-        ("../d", "mkdir ../d; ln -s /etc/passwd ../d/k", "symbolic link to /etc/passwd"),
+        ("d", "ln -s /etc/passwd d", "--allow-path '/etc/passwd'"),
+        ("d/passwd", "ln -s /etc d", "--allow-path '/etc/passwd'"),
+        ("d", "mkdir d; touch ../key; ln -s ../../key d/k", "d/k: it is outside the project"),
+        ("../d", "mkdir ../d; ln -s /etc/passwd ../d/k", "../d: it is outside the project"),
         ("d", "mkdir d; ln -s . d/loop", "form a loop"),
         ("d", "true", "cannot read d: No such file"),
         ("d", "mkfifo d", "not a regular file"),

@@ -23,11 +23,15 @@ import Testing
                     "d": {"file": "link"}, "e": {"environment": "UNSET"}, "f": {"file": "/etc/passwd"}}}
                 """
             var document = try AppFile.document(Array(text.utf8))
-            let secrets = SecretUploads(resolving: &document, in: directory, variables: ["B": "b"])
-            #expect(secrets.uploads.keys.sorted() == ["a", "b", "f"])
+            let secrets = SecretUploads(
+                resolving: &document,
+                in: directory,
+                reader: ProjectReader(allowing: [directory]),
+                variables: ["B": "b"]
+            )
+            #expect(secrets.uploads.keys.sorted() == ["a", "b"])
             #expect(secrets.uploads["a"]?.elementsEqual("key".utf8) == true)
-            #expect(secrets.errors.map { $0.message.prefix(9) } == ["secret d:", "secret e:"])
-            #expect(secrets.notes.count == 1 && secrets.notes[0].contains("outside the project directory"))
+            #expect(secrets.errors.map { $0.message.prefix(9) } == ["secret d:", "secret e:", "secret f:"])
             #expect(
                 document.text(indented: false).filter { !$0.isWhitespace } == #"{"secrets":{"c":{"generate":true}}}"#
             )

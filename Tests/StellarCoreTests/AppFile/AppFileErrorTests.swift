@@ -36,6 +36,13 @@ import Testing
         (#""tls":{"key":"/a"}"#, "tls.certificate", ["path"]),
         (#""tls":{"key":"a","certificate":"/a"}"#, "tls.key", [#""a""#]),
         (#""strip_path":true"#, "strip_path", [#""path""#]),
+        (#""allow":[]"#, "allow", ["1 to 256"]),
+        (#""allow":["10.0.0.0/33"]"#, "allow", ["10.0.0.0/33"]),
+        (#""allow":["fd00::/8","::/0","10.0.0.1","1::2::3"]"#, "allow", ["1::2::3"]),
+        (
+            #""basic_auth":{"me":"$2a$31$QI4Wgbg22tKQNA7jxjD0.uq18A9St5FeG0ebmYu/aN7ZIy9XvSDEe"}"#, "basic_auth.me",
+            ["4 to 14"]
+        ),
         (#""policy":"first""#, "policy", [#""first""#, #""least_conn""#]),
         (#""upstream":"ftp""#, "upstream", [#""ftp""#, #""h2c""#]),
         (#""insecure_skip_verify":true"#, "insecure_skip_verify", [#""https""#]),

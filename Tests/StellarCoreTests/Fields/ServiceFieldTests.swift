@@ -49,7 +49,7 @@ import Testing
             {"name": "a", "services": [{"name": "b", "image": "c",
                 "process": {\(env) "uid": 1, "gid": 2, "entrypoint": ["e"], "command": ["c"], "workdir": "/w"},
                 "endpoints": [{"service": "s", "protocol": "http", "host": "h", "port": 1, "config": {\(config)
-                    "path": "/p", "strip_path": true, "tls": "internal", "policy": "ip_hash", "upstream": "https",
+                    "allow": ["10.0.0.0/8"], "path": "/p", "strip_path": true, "tls": "internal", "policy": "ip_hash", "upstream": "https",
                     "insecure_skip_verify": true, "timeouts": "1s", "proxy_try_duration": "2s",
                     "proxy_fail_timeout": "3s", "limits": "1MB", "compress": true}}],
                 "health_check": {\(check) "port": 1, "path": "/h", "status": 204, "body": "ok", "interval": "1s",

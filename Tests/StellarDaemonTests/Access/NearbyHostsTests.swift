@@ -16,20 +16,19 @@ struct NearbyHostsTests {
 
     @Test(
         arguments: [
-            ("10.0.0.2", "10.0.0.1", nil, true), ("10.0.1.2", "10.0.0.1", nil, false),
-            ("[::ffff:10.0.0.2]", "[::ffff:10.0.0.1]", nil, true),
-            // Local users, including those that the kernel cannot identify.
-            ("10.0.0.1", "10.0.0.1", 0, true), ("10.0.0.1", "10.0.0.1", 1000, false),
-            ("10.0.0.1", "10.0.0.1", nil, false),
-            ("127.0.0.2", "10.0.0.1", 1000, false), ("127.0.0.2", "127.0.0.1", nil, false),
+            ("10.0.0.2", "10.0.0.1", true), ("10.0.1.2", "10.0.0.1", false),
+            ("[::ffff:10.0.0.2]", "[::ffff:10.0.0.1]", true),
+            // Local users, and containers on the host network.
+            ("10.0.0.1", "10.0.0.1", false),
+            ("127.0.0.2", "10.0.0.1", false), ("127.0.0.2", "127.0.0.1", false),
             // Containers: ours, those of a known engine, and those of an unknown one.
-            ("172.16.0.2", "172.16.0.1", nil, false), ("10.88.0.2", "10.88.0.1", nil, false),
-            ("10.99.0.2", "10.0.0.1", nil, false),
-        ] as [(String, String, UInt32?, Bool)]
+            ("172.16.0.2", "172.16.0.1", false), ("10.88.0.2", "10.88.0.1", false),
+            ("10.99.0.2", "10.0.0.1", false),
+        ] as [(String, String, Bool)]
     )
-    func windowAppliesOnlyToLocalSubnetAndRoot(client: String, server: String, user: UInt32?, isNear: Bool) {
+    func windowAppliesOnlyToLocalSubnet(client: String, server: String, isNear: Bool) {
         let caller = Caller.tls(
-            .init(client: "\(client):41000", server: "\(server):9000", user: user),
+            .init(client: "\(client):41000", server: "\(server):9000"),
             certificate: nil
         )
         #expect(NearbyHosts.contain(caller, of: Self.own, excluding: "own0", nodes: []) == isNear)

@@ -41,4 +41,13 @@ struct ConnectionTableTests {
         table.remove(0)
         #expect(table.add(9, from: "a", isBusy: { false }) == .free)
     }
+
+    @Test func strangersOnManyHostsNeverEvictMembers() {
+        var table = table(["node", "node", "node", "a", "b", "c", "d", "e"])
+        for id in 0..<3 { table.markMember(id) }
+        for id in 10..<100 {
+            let admission = table.add(id, from: "\(id)", isBusy: { false })
+            #expect(![.refused, .inPlace(of: 0), .inPlace(of: 1), .inPlace(of: 2)].contains(admission))
+        }
+    }
 }

@@ -1,0 +1,62 @@
+import StellarTestKit
+import Testing
+
+/// Runs sctl in a project whose files reach for others. `$HOME/project` is the project, and `$HOME/private` is not.
+struct ProjectReaderTests {
+    private func deploy(after script: String, _ options: String = "") async throws -> String {
+        try await TemporaryDirectory.with { home in
+            let setup = """
+                export HOME=\(home) XDG_CONFIG_HOME=; cd; mkdir -p project private .config/stellar
+                echo A=b | tee private/env > .config/stellar/login; touch private/Dockerfile
+                echo 'services: {db: {image: db}}' > private/compose.yaml
+                service() { echo "services: {web: {image: web, $1}}" > compose.yaml; echo "${2-}" >> compose.yaml; }
+                cd project; service ''; \(script)
+                "$0" --addr unix:///no-daemon deploy \(options) --dry-run
+                """
+            return try await ChildProcess.run("bash", ["-ec", setup, BuiltProduct.path("sctl")]).errors
+        }
+    }
+
+    @Test(arguments: [
+        "service 'env_file: ../private/env'",
+        "service 'env_file: [{path: ../private/env, required: false}]'",
+        "ln -s ../private/env .env",
+        "echo COMPOSE_FILE=../private/compose.yaml > .env",
+        "ln -s ../private/compose.yaml compose.override.yaml",
+        "service '' 'include: [../private/compose.yaml]'",
+        "service 'extends: {file: ../private/compose.yaml, service: db}'",
+        #"service 'configs: [c]' 'configs: {c: {file: "${HOME}/private/env"}}'"#,
+        "service 'secrets: [s]' 'secrets: {s: {file: ../private/env}}'",
+        #"service 'volumes: ["../private/env:/env:ro"]'"#,
+        "service 'build: ../private'",
+        "service 'build: {context: ., dockerfile: ../private/Dockerfile}'",
+        "service 'build: .'; ln -s ../private/Dockerfile .",
+        #"mkdir http:; ln -s ~/private http:/x; service 'build: "http://x"'"#,
+        "mkdir ~/.git; service 'env_file: ../private/env'",
+    ])
+    func outsidePathNeedsPermission(script: String) async throws {
+        let refused = try await deploy(after: script)
+        #expect(refused.contains("--allow-path") && !refused.contains("no-daemon"), "\(refused)")
+        let allowed = try await deploy(after: script, "--allow-path ../private")
+        #expect(allowed.contains("no-daemon"), "\(allowed)")
+    }
+
+    @Test(arguments: [
+        ("true", "--env-file ../private/env"), ("true", "--env-file <(echo A=b)"),
+        ("true", "-f compose.yaml -f ../private/compose.yaml"), ("export COMPOSE_FILE=../private/compose.yaml", ""),
+        ("mkdir .git app; touch env; cd app; service 'env_file: ../env'", ""), ("touch .env; mkdir src; cd src", ""),
+    ])
+    func ownChoicesNeedNoPermission(script: String, options: String) async throws {
+        let errors = try await deploy(after: script, options)
+        #expect(errors.contains("no-daemon"), "\(errors)")
+    }
+
+    @Test(arguments: [
+        #"service 'configs: [c]' 'configs: {c: {file: "${HOME}/.config"}}'"#,
+        "service 'env_file: ../.config/stellar/login'", "service 'build: ..'",
+    ])
+    func loginsAreNeverRead(script: String) async throws {
+        let errors = try await deploy(after: script, "--allow-path /")
+        #expect(errors.contains("where sctl keeps your logins"), "\(errors)")
+    }
+}

@@ -1,0 +1,82 @@
+import Glibc
+import NIOCore
+import StellarCore
+import StellarTestKit
+import Testing
+
+@testable import StellarRuntime
+
+@Suite(.requires(.root))
+struct SandboxTests {
+    private static let id = VolumeID(app: "shop", name: "data")
+
+    private struct Receiver: TransferReceiver {
+        var folders: VolumeFolders
+        /// A shell script that runs after the sender has listed its files, and before it reads them.
+        var meanwhile = "true"
+
+        func snapshot() async throws -> String? {
+            try await ChildProcess.check("sh", ["-ec", meanwhile])
+            return "1"
+        }
+
+        func run(_ step: TransferStep, input: @escaping ByteSource, output: @escaping ByteSink) async throws {
+            try await folders.receive(step, of: SandboxTests.id, token: "1", input: input, output: output)
+        }
+    }
+
+    @Test func directoryThatBecomesALinkRevealsNothing() async throws {
+        try await TemporaryDirectory.with { directory in
+            let uploader = VolumeUploader(folders: VolumeFolders(directory: "\(directory)/a"))
+            var receiver = Receiver(folders: VolumeFolders(directory: "\(directory)/b"))
+            let data = "\(directory)/a/shop.data/data"
+            func shell(_ script: String) async throws -> String {
+                try await ChildProcess.check("sh", ["-ec", "cd \(directory); \(script)"])
+            }
+            _ = try await shell("mkdir -p \(data)/d b/shop.data/data host; echo marker > host/key")
+            for isFinal in [false, true] {
+                _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: isFinal) { _ in }
+            }
+            _ = try await shell("rm -r b/.staging; echo decoy > \(data)/d/key; echo rows > \(data)/table")
+            receiver.meanwhile = "rm -r \(data)/d; ln -s \(directory)/host \(data)/d"
+            _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: false) { _ in }
+            #expect(try await shell("find b -type f -exec cat {} +") == "rows\n")
+        }
+    }
+
+    @Test(arguments: [
+        "cat /etc/passwd", "cat /proc/self/status", "cat ../other", "touch /usr/bin/planted", "touch /planted",
+        "mkdir m && mount -t tmpfs none m", "mknod zero c 1 5 && head -c 1 zero", "kill -0 \(getpid())",
+        "ulimit -v unlimited", "dd if=/dev/null of=/dev/null bs=\(Sandbox.memoryLimit) count=1",
+    ])
+    func programCannot(_ command: String) async throws {
+        try await TemporaryDirectory.with { directory in
+            try await ChildProcess.check("sh", ["-ec", "cd \(directory); mkdir own; touch other"])
+            let script = "cd \(directory)/own && touch file && { \(command) || echo refused; }"
+            let end = try await Sandbox(writable: ["\(directory)/own"]).run("bash", ["-c", script])
+            #expect(end.output == "refused\n", "\(end)")
+        }
+    }
+
+    @Test func archiveKeepsExtendedAttributesAndModes() async throws {
+        try await TemporaryDirectory.with { directory in
+            func python(_ code: String) async throws -> String {
+                try await ChildProcess.check("python3", ["-c", "import os; os.chdir('\(directory)')\n\(code)"])
+            }
+            let acl = "0200000001000600ffffffff020004000500000004000000ffffffff10000400ffffffff20000000ffffffff"
+            _ = try await python(
+                """
+                os.makedirs('a/d/e'); os.mkdir('b'); open('a/d/f', 'w'); os.mkfifo('a/d/p'); os.symlink('/x', 'a/d/l')
+                os.chmod('a/d/e', 0o3751); os.chmod('a/d/p', 0o666)
+                os.setxattr('a/d', 'trusted.overlay.opaque', b'y'); os.setxattr('a/d/f', 'user.a', b'b')
+                os.setxattr('a/d/f', 'system.posix_acl_access', bytes.fromhex('\(acl)'))
+                """
+            )
+            var parts: ArraySlice<ByteBuffer> = []
+            try await VolumeArchive.pack("\(directory)/a") { parts.append($0) }
+            _ = try await VolumeArchive.unpack(into: "\(directory)/b") { parts.popFirst() }
+            let list = "for p in 'd', 'd/e', 'd/f', 'd/p': print(os.stat(p).st_mode, sorted(os.listxattr(p)))"
+            #expect(try await python("os.chdir('a')\n\(list)") == python("os.chdir('b')\n\(list)"))
+        }
+    }
+}
