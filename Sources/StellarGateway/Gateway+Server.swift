@@ -37,9 +37,9 @@ extension Gateway {
         let connections = GatewayConnections()
         let http = HTTP1Channel(
             responder: { (request, writer: consuming ResponseWriter, channel) in
-                let response = await respond(to: request, on: channel, usesTLS: tls != nil)
-                // Only a client with a valid token gets an event stream.
-                if case .events = response.body { connections.markMember(channel) }
+                let response = await respond(to: request, on: channel, usesTLS: tls != nil) {
+                    connections.markMember(channel)
+                }
                 try await write(response, to: writer, on: channel)
             },
             configuration: .init(
@@ -65,7 +65,12 @@ extension Gateway {
         ).run()
     }
 
-    private func respond(to request: Request, on channel: any Channel, usesTLS: Bool) async -> GatewayResponse {
+    private func respond(
+        to request: Request,
+        on channel: any Channel,
+        usesTLS: Bool,
+        onLogin: () -> Void
+    ) async -> GatewayResponse {
         func text(_ address: SocketAddress?) -> String {
             RPCAddress.tcp(host: address?.ipAddress ?? "tunnel", port: address?.port ?? 0).description
         }
@@ -84,7 +89,8 @@ extension Gateway {
                 usesTLS: usesTLS,
                 isInTunnel: channel.localAddress?.protocol == .unix,
                 ends: .init(client: text(channel.remoteAddress), server: text(channel.localAddress))
-            )
+            ),
+            onLogin: onLogin
         )
     }
 

@@ -24,12 +24,14 @@ package struct Gateway: Sendable {
         self.port = port
     }
 
-    func respond(to request: GatewayRequest) async -> GatewayResponse {
+    /// - Parameter onLogin: Called if the request has a valid token, before its handler runs.
+    func respond(to request: GatewayRequest, onLogin: () -> Void = {}) async -> GatewayResponse {
         do {
             try request.checkOrigin(node: backend.node, publishedHost: backend.publishedHost)
             if request.method == "GET", let file = Self.file(at: request.path) { return file }
             if request.method == "POST", request.path == Route.loginPath { return try await logIn(request) }
             let owner = try owner(of: request)
+            onLogin()
             let matches = Route.all.filter { $0.matches(request.path) }
             guard let route = matches.first(where: { $0.method == request.method }) else {
                 return matches.isEmpty ? .plain("Not Found", status: 404) : .plain("Method Not Allowed", status: 405)

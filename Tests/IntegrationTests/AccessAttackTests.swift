@@ -376,8 +376,8 @@ struct AccessAttackTests {
             try await eventually("the window opens") {
                 try await node.sctl("cluster", "admission").contains("closed") ? nil : true
             }
-            try await node.sctl("cluster", "admission", "close")
             await node.stop()
+            try await node.shiftClock(by: .seconds(3600))
             try FileManager.default.removeItem(atPath: "\(node.dataDirectory)/pki")
             try await node.start()
             stranger.flags = ["--peer", node.address]
@@ -393,12 +393,14 @@ struct AccessAttackTests {
             try await node.start()
             let flood = """
                 import socket, time
-                held = []
+                def connect(port):
+                    client = socket.socket(); client.setblocking(False)
+                    client.connect_ex(("\(node.address)", port))
+                    return client
+                gossip, gateway = [], []
                 for turn in range(10**6):
-                    for port in 7946, 9001:
-                        held.append(socket.socket()); held[-1].setblocking(False)
-                        held[-1].connect_ex(("\(node.address)", port))
-                    del held[:-900]
+                    gossip = gossip[-450:] + [connect(7946)]
+                    if turn < 450: gateway.append(connect(9001))
                     if turn == 450: print("full", flush=True)
                     time.sleep(0.002 if turn < 450 else 0.02)
                 """
@@ -410,7 +412,7 @@ struct AccessAttackTests {
             let ask = "exec 3<>/dev/tcp/\(node.address)/7946; printf '\\xff%099d' 0 >&3; head -c 1 <&3 | wc -c"
             #expect(try await joiner.inside("bash", "-c", ask).output == "1\n")
             let curl = [
-                "curl", "-sk", "--noproxy", "*", "-m", "60", "-w%{http_code}", "https://\(node.address):9001/v1/apps",
+                "curl", "-sk", "--noproxy", "*", "-m", "25", "-w%{http_code}", "https://\(node.address):9001/v1/apps",
             ]
             #expect(try await joiner.inside(curl).output.hasSuffix("401"))
             joiner.flags = ["--peer", node.address]

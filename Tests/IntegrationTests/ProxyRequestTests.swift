@@ -302,7 +302,8 @@ struct ProxyRequestTests {
             try await lab.deploy(
                 "web",
                 [
-                    "admin.internal": #""tls": true"#, "wiki": "", "*.lan": #""compress": true"#, "10.0.0.1": "",
+                    "admin.internal": #""tls": true"#, "wiki": "", "plex.home.arpa": "", "*.lan": #""compress": true"#,
+                    "10.0.0.1": "",
                     "staff.example.com": #""allow": ["198.51.100.0/24", "2001:db8::/32"]"#, "www.example.com": "",
                     "open.test": #""allow": ["0.0.0.0/0", "::/0"]"#,
                 ]
@@ -328,6 +329,12 @@ struct ProxyRequestTests {
                 #expect(try await status(url, from: proxy, "\(member), \(stranger), \(proxy)") == "403", "\(url)")
             }
             #expect(try await status("http://staff.example.com/", from: "127.0.0.8") == "403")
+            let disguised = try await lab.curl(
+                "http://home.arpa/.well-known/acme-challenge/a.ple",
+                "--interface",
+                stranger
+            )
+            #expect(disguised.contains("No app serves this host name"))
             for url in ["http://www.example.com/", "http://open.test/", "http://balancer/healthz"] {
                 #expect(try await status(url, from: stranger) == "200", "\(url)")
             }

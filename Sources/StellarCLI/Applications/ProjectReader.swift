@@ -41,7 +41,11 @@ final class ProjectReader: ProjectFiles {
         // Some people keep their home directory in Git. That does not make it part of every project below it.
         let home = environmentVariable("HOME")?.realPath ?? "/"
         let repository = parents.first { !home.isPath(atOrBelow: $0) && access("\($0)/.git", F_OK) == 0 }
-        allowed.withLock { $0.append(repository ?? real) }
+        guard home.isPath(atOrBelow: real) else { return allowed.withLock { $0.append(repository ?? real) } }
+        // A compose file in the home directory does not own the hidden files there, such as SSH keys.
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: real)) ?? []
+        let paths = names.filter { !$0.hasPrefix(".") || $0 == ".env" }.map { "\(real)/\($0)" }
+        allowed.withLock { $0 += paths.filter { real == home || kind(of: $0) == .file } }
     }
 
     /// Returns the real path of a file or directory, if the project may use it.
@@ -57,7 +61,7 @@ final class ProjectReader: ProjectFiles {
             throw Problem(description: "this would expose \(own), where sctl keeps your logins")
         }
         guard !allowed.withLock({ $0.contains { real.isPath(atOrBelow: $0) } }) else { return real }
-        let question = "The project uses \(real), which is outside its directory. Allow it?".singleLine
+        let question = "The project uses \(real), which is not part of it. Allow it?".singleLine
         guard !declined.withLock({ $0.contains(real) }), confirm(question) else {
             declined.withLock { _ = $0.insert(real) }
             throw Problem(description: "it is outside the project; to use it, add --allow-path \(real.shellQuoted)")

@@ -57,6 +57,13 @@ struct ServiceBuilds {
                 throw Failure("\(service): cannot read \(name): \(error)", status: .badAppFile)
             }
         }
+        // Podman and Buildah run the C preprocessor on such a file, and its #include can read any other.
+        func checkName() throws {
+            guard let file = settings.dockerfile, file.pathParts.last?.utf8.suffix(3).elementsEqual(".in".utf8) == true
+            else { return }
+            throw Failure("\(service): a Dockerfile's name must not end in .in; rename \(file)", status: .badAppFile)
+        }
+        try checkName()
         guard !LexicalPath.isRemote(settings.context) || reader.kind(of: settings.context) != nil else {
             guard let file = settings.dockerfile, file.isAbsolutePath || file.pathParts.contains("..") else { return }
             throw Failure("\(service): its Dockerfile must be inside \(settings.context)", status: .badAppFile)
@@ -68,6 +75,7 @@ struct ServiceBuilds {
             let path = file.isAbsolutePath ? file : "\(settings.context)/\(file)"
             if settings.dockerfile != nil {
                 settings.dockerfile = try resolved(path, as: file)
+                try checkName()
             } else if reader.kind(of: path) != nil {
                 _ = try resolved(path, as: file)
             }

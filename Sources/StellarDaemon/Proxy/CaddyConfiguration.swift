@@ -250,8 +250,12 @@ struct CaddyConfiguration: Sendable, Hashable {
     /// wait until another node's order has arrived.
     private var acmeChallenge: JSONNode {
         let name = ProxyNames.name(ofChallenge: "{http.request.uri.path.file}", "{http.request.host}")
+        // The token becomes part of a DNS name, so with a dot it could select another host.
+        let isExact = JSONNode.expression(
+            "{http.request.uri.path}.matches('^/[.]well-known/acme-challenge/[A-Za-z0-9_-]+$')"
+        )
         return .route(
-            CaddyReverseProxy(configuration: self, name: name).handlers,
+            [.subroute([.route(CaddyReverseProxy(configuration: self, name: name).handlers, match: isExact)])],
             match: .paths(["/.well-known/acme-challenge/*"])
         )
     }

@@ -41,8 +41,10 @@ struct Sandbox {
         guard SystemCallBan.export(Self.bannedCalls, to: filter) == 0 else {
             throw SpecError(description: "cannot create the system call filter for \(name)")
         }
+        // Without /proc, rsync cannot correct the mode of a device or socket, so it must create them with the right one.
+        var script = name == "rsync" ? "umask 0; " : ""
         // If the node runs out of memory, the kernel should end this program before any container.
-        var script = "echo 1000 >/proc/self/oom_score_adj; ulimit -v \(Self.memoryLimit >> 10) && exec \"$@\""
+        script += "echo 1000 >/proc/self/oom_score_adj; ulimit -v \(Self.memoryLimit >> 10) && exec \"$@\""
         script += " 7<\(ShimPipe.path(filter))"
         if let pipes { script += " <\(pipes.input.path) >\(pipes.output.path)" }
         if let channel { script += " 5<\(channel.input.path) 6>\(channel.output.path)" }

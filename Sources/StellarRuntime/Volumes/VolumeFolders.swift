@@ -63,7 +63,10 @@ package struct VolumeFolders: Sendable {
     func isBlank(_ id: VolumeID) throws(SpecError) -> Bool {
         var status = stat()
         guard lstat(data(id), &status) == 0, status.st_mtim.tv_sec == Self.blankTime else { return false }
-        return try Self.names(in: data(id)).isEmpty
+        guard let stream = opendir(data(id)) else { throw Self.failure("read", data(id)) }
+        defer { closedir(stream) }
+        // A container can set this time on a huge directory, so read no more than `.`, `..` and one other entry.
+        return !(0..<3).allSatisfy { _ in readdir(stream) != nil }
     }
 
     /// The names in a directory; empty if it does not exist.

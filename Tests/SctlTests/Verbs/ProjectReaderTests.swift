@@ -32,12 +32,13 @@ struct ProjectReaderTests {
         "service 'build: {context: ., dockerfile: ../private/Dockerfile}'",
         "service 'build: .'; ln -s ../private/Dockerfile .",
         #"mkdir http:; ln -s ~/private http:/x; service 'build: "http://x"'"#,
+        "cd; mv private .ssh; ln -s .ssh private; service 'env_file: .ssh/env'",
         "mkdir ~/.git; service 'env_file: ../private/env'",
     ])
     func outsidePathNeedsPermission(script: String) async throws {
         let refused = try await deploy(after: script)
         #expect(refused.contains("--allow-path") && !refused.contains("no-daemon"), "\(refused)")
-        let allowed = try await deploy(after: script, "--allow-path ../private")
+        let allowed = try await deploy(after: script, "--allow-path ~/private")
         #expect(allowed.contains("no-daemon"), "\(allowed)")
     }
 
@@ -58,5 +59,11 @@ struct ProjectReaderTests {
     func loginsAreNeverRead(script: String) async throws {
         let errors = try await deploy(after: script, "--allow-path /")
         #expect(errors.contains("where sctl keeps your logins"), "\(errors)")
+    }
+
+    @Test(arguments: ["a.in", "link"])
+    func preprocessedDockerfileIsRefused(name: String) async throws {
+        let errors = try await deploy(after: "touch a.in; ln -s a.in link; service 'build: {dockerfile: \(name)}'")
+        #expect(errors.contains("must not end in .in"), "\(errors)")
     }
 }

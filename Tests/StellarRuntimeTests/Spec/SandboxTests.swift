@@ -34,9 +34,11 @@ struct SandboxTests {
                 try await ChildProcess.check("sh", ["-ec", "cd \(directory); \(script)"])
             }
             _ = try await shell("mkdir -p \(data)/d b/shop.data/data host; echo marker > host/key")
+            _ = try await shell("mknod -m 666 \(data)/null c 1 3")
             for isFinal in [false, true] {
                 _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: isFinal) { _ in }
             }
+            #expect(try await shell("find b -type c -printf %m") == "666")
             _ = try await shell("rm -r b/.staging; echo decoy > \(data)/d/key; echo rows > \(data)/table")
             receiver.meanwhile = "rm -r \(data)/d; ln -s \(directory)/host \(data)/d"
             _ = try await uploader.send(Self.id, to: "b", receiver: receiver, token: "1", isFinal: false) { _ in }
