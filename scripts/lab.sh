@@ -45,7 +45,7 @@ The servers are running, without Stellar. To set up the first one:
     scripts/servers.sh run            # opens a shell on the laptop
     sctl cluster init root@server1
 
-The laptop shares $work with this machine, so put your projects there.
+The laptop shares $work with this machine. Copy your projects there; make lab-clean deletes the copies.
 For the network and its faults, see scripts/servers.sh --help. make lab-clean removes the lab.
 END
         ;;

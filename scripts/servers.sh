@@ -146,8 +146,9 @@ power_on() {
 
 # power_off NAME. Deleting the container also removes the cgroups of the containers inside it.
 power_off() {
-    eventually runc delete --force "$1"
+    # The link goes first, because a machine that loses power does not close its connections.
     in_network router ip link delete "$1" 2> /dev/null || true
+    eventually runc delete --force "$1"
     [ ! -e "/run/netns/$lab-$1" ] || ip netns delete "$lab-$1"
 }
 
@@ -167,9 +168,9 @@ wait_for_ssh() { eventually run ssh -n -o ConnectTimeout=5 "root@server$1" true;
 up() {
     local number
     [[ $1 =~ ^[1-9][0-9]?$ ]] || fail "the number of servers must be from 1 to 99, not '$1'"
+    [ ! -e "$dir" ] || fail "$dir already has servers; remove them first with: $0 down"
     "$scripts/packages.sh" servers
     build_image
-    down
     umask 022
     mkdir -m 700 "$dir"
     touch "$dir/.stellar-lab"
@@ -195,9 +196,10 @@ up() {
 down() {
     local machine
     [ -e "$dir" ] || return 0
+    echo "servers: removing the servers, the laptop and $dir/work"
     for machine in "$dir"/{server*,laptop,router}; do [ ! -d "$machine" ] || power_off "${machine##*/}"; done
-    rm -rf --one-file-system "$dir" "/run/$lab-runc"
-    echo "servers: removed the servers and the laptop"
+    # The hidden marker goes last, so that an interrupted run can be repeated.
+    rm -rf --one-file-system "$dir"/* "/run/$lab-runc" "$dir"
 }
 
 [ "$(id -u)" = 0 ] || fail "needs root for containers and network namespaces"
@@ -205,7 +207,7 @@ down() {
     fail "$dir exists and is not a lab; set SERVERS_DIR to a path that does not exist yet"
 command=${1:-}
 shift || true
-case $command in cut | boot) [ -d "$dir/server${1:-}" ] || fail "$command needs the number of a server, such as 1" ;; esac
+case $command in cut | boot) [ -d "$dir/server${1:-}" ] || fail "there is no server${1:-}; give the number of a server, as in: $command 1" ;; esac
 case $command in
     up) up "${1:-2}" ;;
     run) run "$@" ;;

@@ -39,7 +39,7 @@ wc -l "${sources[@]}" | awk '$2 != "total" && $1 > 700 {print $2 ": " $1 " lines
     breach 'no source file over 700 lines'
 
 # StellarCore is for embedders and does no I/O. The imports of the other targets are checked below.
-imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import (FoundationEssentials|Glibc|Musl)$' |
+imports '[A-Z_][A-Za-z0-9_]*' -r Sources/StellarCore --include='*.swift' | grep -vE 'import FoundationEssentials$' |
     breach 'StellarCore imports nothing but the standard library and FoundationEssentials'
 
 project_files 'Sources/StellarDaemon/Apps/*.swift' | xargs grep -nE 'isSelf|[a-z]\.id == *own\.id' |
