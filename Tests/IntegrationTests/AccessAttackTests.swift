@@ -390,6 +390,8 @@ struct AccessAttackTests {
     @Test func idleConnectionsKeepNobodyOut() async throws {
         try await StellarCluster.with(3) { cluster in
             let (node, joiner, stranger) = (cluster.nodes[0], cluster.nodes[1], cluster.nodes[2])
+            // This gives streams the longest timeout.
+            node.flags = ["--connection-type", "wan"]
             try await node.start()
             let flood = """
                 import socket, time
@@ -412,9 +414,11 @@ struct AccessAttackTests {
             let ask = "exec 3<>/dev/tcp/\(node.address)/7946; printf '\\xff%099d' 0 >&3; head -c 1 <&3 | wc -c"
             #expect(try await joiner.inside("bash", "-c", ask).output == "1\n")
             let curl = [
-                "curl", "-sk", "--noproxy", "*", "-m", "25", "-w%{http_code}", "https://\(node.address):9001/v1/apps",
+                "curl", "-sk", "--noproxy", "*", "-m", "60", "-w%{http_code}", "https://\(node.address):9001/v1/apps",
             ]
             #expect(try await joiner.inside(curl).output.hasSuffix("401"))
+            let open = try await node.inside("ss", "-Htn", "state", "established", "sport", "9001").output
+            #expect(open.split(separator: "\n").count < 350, "the oldest of the 450 were closed")
             joiner.flags = ["--peer", node.address]
             try await joiner.start()
             try await eventually("it joins") {
