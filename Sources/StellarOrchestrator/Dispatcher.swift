@@ -71,7 +71,8 @@ struct Dispatcher {
             since: didOverflow ? 0 : min(start, .max - 500) + 500
         )
         let reported = status.output ?? []
-        return lines.count < reported.count ? reported : lines
+        // Another node's lines come from its log as they are.
+        return lines.count < reported.count ? reported : context.store.maskingSecrets(of: id.app, in: lines)
     }
 
     /// Throws if a node reported in `outcome` that it already has a newer command for the app.
