@@ -61,6 +61,7 @@ package enum SocketLink {
             getnameinfo(entry.ai_addr, entry.ai_addrlen, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST)
             return String(decoding: text.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }, as: UTF8.self)
         }
-        return Set(addresses)
+        // An IPv4 address can be written as an IPv6 one (RFC 4291, section 2.5.5.2).
+        return Set(addresses.map { $0.hasPrefix("::ffff:") ? String($0.dropFirst(7)) : $0 })
     }
 }
