@@ -17,7 +17,10 @@ struct CrashReportTests {
                 let eventLoop = try #require(threads.split(separator: "\n").first { $0.contains("NIO-") }, "\(threads)")
                 kill(try #require(Int32(eventLoop.split(separator: " ")[0])), signal)
                 #expect(try await eventually("the daemon exits") { daemon.status } != 0)
-                #expect(node.logged().contains("SelectableEventLoop.run()"))
+                // AddressSanitizer writes its own report, with mangled names.
+                let log = node.logged()
+                let name = log.contains("AddressSanitizer") ? "SelectableEventLoopC3run" : "SelectableEventLoop.run()"
+                #expect(log.contains(name))
             }
         }
     }
