@@ -111,7 +111,8 @@ END
     has restored laptop sh -c 'sctl volumes backup site.pages | tar -xO'
     eventually has restored laptop curl -fsS -m 10 http://site.example.com
     refused 403 laptop curl -fsS -m 10 --connect-to ::server1: http://site.internal
-    has server2 on 1 'sctl --addr 203.0.113.7:9000 cluster nodes'
+    laptop scp -O /usr/bin/sctl root@server1:
+    has server2 on 1 './sctl --addr 203.0.113.7:9000 cluster nodes'
 }
 
 logs_a_crash_and_restarts() {
