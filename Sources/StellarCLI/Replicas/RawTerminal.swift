@@ -1,11 +1,14 @@
 import StellarPlatform
 
 /// The original terminal settings. This is a global because signal handlers cannot capture state.
-private nonisolated(unsafe) var terminalBefore = termios()  // why: written once, before there is a handler
+///
+/// It is on the heap because Swift 6.3 reserves only 57 of the 60 bytes for a global that is initialized with `termios()`.
+private nonisolated(unsafe) let terminalBefore =  // why: written once, before there is a handler
+    UnsafeMutablePointer<termios>.allocate(capacity: 1)
 
 /// A signal handler that restores the terminal and exits. tcsetattr is async-signal-safe (signal-safety(7)).
 private func restoreAndExit(_ signal: Int32) {
-    tcsetattr(STDIN_FILENO, TCSADRAIN, &terminalBefore)
+    tcsetattr(STDIN_FILENO, TCSADRAIN, terminalBefore)
     _exit(128 + signal)
 }
 
@@ -18,7 +21,8 @@ final class RawTerminal {
     init(keysOnly: Bool = false, editsLines: Bool = false) {
         var settings = termios()
         guard tcgetattr(STDIN_FILENO, &settings) == 0 else { return }
-        (before, terminalBefore) = (settings, settings)
+        before = settings
+        terminalBefore.initialize(to: settings)
         for number in [SIGTERM, SIGHUP] { signal(number, restoreAndExit) }
         if keysOnly {
             signal(SIGINT, restoreAndExit)
