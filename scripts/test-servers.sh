@@ -112,6 +112,7 @@ END
     eventually has restored laptop curl -fsS -m 10 http://site.example.com
     refused 403 laptop curl -fsS -m 10 --connect-to ::server1: http://site.internal
     laptop scp -O /usr/bin/sctl root@server1:
+    quietly on 1 'apt-get install -y libyaml-0-2'
     has server2 on 1 './sctl --addr 203.0.113.7:9000 cluster nodes'
 }
 
