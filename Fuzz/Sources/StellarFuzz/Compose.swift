@@ -5,6 +5,8 @@
 private struct FuzzedFiles: ProjectFiles {
     struct Missing: Error {}
 
+    func enterProject(at directory: String) {}
+
     static let paths = ["/p/compose.yaml", "/p/.env", "/p/compose.override.yaml", "/p/a/b.yaml"]
     let contents: [String: ArraySlice<UInt8>]
 
